@@ -170,7 +170,9 @@ func writePage(runs []AllocationRecord) (text string, n int) {
 			size += 80 + len(r.Taker.Role) + len(r.Taker.Application) + len(r.Taker.Address) + len(r.Taker.Node)
 		}
 
-		p.Runs = append(p.Runs, [7]int64{taker, int64(r.Fate), r.Block.First, r.Block.Last, r.Block.Increment, r.From, r.Until - r.From})
+		p.Runs = append(p.Runs, [7]int64{
+			taker, int64(r.Fate), r.Block.First, r.Block.Last, r.Block.Increment, r.From, r.Until - r.From,
+		})
 		h.Least = min(h.Least, r.Block.First, r.Block.Last)
 		h.Most = max(h.Most, r.Block.First, r.Block.Last)
 		h.From = min(h.From, r.From)

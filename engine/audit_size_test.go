@@ -11,7 +11,8 @@ func putPage(s *script, name string) *SecurityLabel {
 	tx := s.begin()
 	s.create(tx, name)
 	seq, _ := tx.Database().Relation(PublicNamespace, name)
-	page := AppendRecords(seq.(*Sequence).OID, nil, []AllocationRecord{{Block: sequence.Block{First: 1, Last: 1, Increment: 1}}})[0]
+	page := AppendRecords(seq.(*Sequence).OID, nil,
+		[]AllocationRecord{{Block: sequence.Block{First: 1, Last: 1, Increment: 1}}})[0]
 	s.must(tx.Put(page))
 	s.must(errorOf(s.commit(tx)))
 
@@ -45,7 +46,8 @@ func TestBranchSharesAuditPages(t *testing.T) {
 
 	c := s.store.Catalog()
 	pages := c.AuditPages()
-	if len(pages) != 2 || len(pages[0].Databases) != 2 || new(AuditSizer).Measure(c) != Footprint(page)+Footprint(other) {
+	if len(pages) != 2 || len(pages[0].Databases) != 2 ||
+		new(AuditSizer).Measure(c) != Footprint(page)+Footprint(other) {
 		t.Errorf("%+v take %d bytes", pages, new(AuditSizer).Measure(c))
 	}
 }

@@ -52,7 +52,8 @@ func TestImportersCompileNoGenericMethods(t *testing.T) {
 
 			// A generic type of another package is assumed to have methods. The types of package iter have none.
 			if hasMethods[name] || (strings.Contains(name, ".") && !strings.HasPrefix(name, "iter.")) {
-				t.Errorf("%s: every importer of engine would compile the methods of %s again", fset.Position(n.Pos()), name)
+				t.Errorf("%s: every importer of engine would compile the methods of %s again",
+					fset.Position(n.Pos()), name)
 				return false
 			}
 

@@ -81,10 +81,12 @@ func TestCheckCommit(t *testing.T) {
 		"retain without an epoch":    {used, MoveSeen, options(LabelOptions{Retain: 5}), true},
 		"range without an epoch":     {used, MoveSeen, bounds(1, 50), false},
 		"increment without an epoch": {used, MoveSeen, increment(2), false},
-		"kind without an epoch":      {used, MoveSeen, options(LabelOptions{ValueOptions: ValueOptions{Values: TimeValues}}), false},
-		"secret without an epoch":    {suspended, MoveSeen, secret(2), false},
-		"range":                      {used, MoveNone, bounds(1, 50), true},
-		"time-ordered":               {used, MoveNone, options(LabelOptions{ValueOptions: ValueOptions{Values: TimeValues}}), true},
+		"kind without an epoch": {used, MoveSeen,
+			options(LabelOptions{ValueOptions: ValueOptions{Values: TimeValues}}), false},
+		"secret without an epoch": {suspended, MoveSeen, secret(2), false},
+		"range":                   {used, MoveNone, bounds(1, 50), true},
+		"time-ordered": {used, MoveNone,
+			options(LabelOptions{ValueOptions: ValueOptions{Values: TimeValues}}), true},
 		"shuffled before use":        {unused, MoveNone, secret(1), true},
 		"shuffled after use":         {used, MoveNone, secret(1), false},
 		"shuffled with a restart":    {used, MoveTo, secret(1), true},
@@ -119,7 +121,9 @@ func TestOutdatedPosition(t *testing.T) {
 		return []ReleaseItem{{ID: idA, Epoch: read.Epoch, State: to, Seen: read.Serial}}
 	}
 	for name, command := range map[string]func(s *keyStore, read Position, to sequence.State) Command{
-		"Release": func(_ *keyStore, read Position, to sequence.State) Command { return &Release{Items: item(read, to)} },
+		"Release": func(_ *keyStore, read Position, to sequence.State) Command {
+			return &Release{Items: item(read, to)}
+		},
 		"SetVal": func(_ *keyStore, read Position, to sequence.State) Command {
 			return &SetVal{ID: idA, State: to, Seen: read.Serial}
 		},
@@ -136,7 +140,11 @@ func TestOutdatedPosition(t *testing.T) {
 			return tx.Commit()
 		},
 		"CreateDatabase": func(_ *keyStore, read Position, to sequence.State) Command {
-			return &CreateDatabase{Database: DatabaseInfo{OID: 30000, Name: "copy", Owner: BootstrapSuperuser}, Template: PostgresDatabase, Exact: item(read, to)}
+			return &CreateDatabase{
+				Database: DatabaseInfo{OID: 30000, Name: "copy", Owner: BootstrapSuperuser},
+				Template: PostgresDatabase,
+				Exact:    item(read, to),
+			}
 		},
 	} {
 		for _, test := range []struct{ reservedSince, to, want int64 }{{0, 3, 3}, {10, 3, 20}, {10, 30, 30}} {
@@ -199,7 +207,8 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 
 			refused := name != "nothing" && also == ""
 			kept := name != "nothing" && (also == "" || also == "create it again")
-			if (err != nil) != refused || (refused && err.Code != sqlstate.DependentObjectsStillExist) || s.Counters(idA).IsZero() == kept {
+			if (err != nil) != refused || (refused && err.Code != sqlstate.DependentObjectsStillExist) ||
+				s.Counters(idA).IsZero() == kept {
 				t.Errorf("%s, %q: the commit returned %v, and the keys are %+v", name, also, err, s.Counters(idA))
 			}
 		}
@@ -216,7 +225,11 @@ func TestReversalIsNotOutdated(t *testing.T) {
 	s.ok(tx.AlterSequence(s.seq(keyedA), Definition{Params: down, State: read.State}, read))
 	p, _ := tx.Private(keyedA)
 	p.Forward(sequence.State{LastValue: 3, IsCalled: true})
-	s.apply(&Release{Items: []ReleaseItem{{ID: idA, Epoch: read.Epoch, State: sequence.State{LastValue: 5, IsCalled: true}}}})
+	s.apply(&Release{Items: []ReleaseItem{{
+		ID:    idA,
+		Epoch: read.Epoch,
+		State: sequence.State{LastValue: 5, IsCalled: true},
+	}}})
 
 	if err := s.Check(tx.Commit()); err != nil {
 		t.Error(err)
@@ -258,19 +271,25 @@ func TestCheckKeyCall(t *testing.T) {
 		call   KeyCall
 		safe   bool
 	}{
-		"other key":              {load("b", 50), keyCall(keyedA, "a"), true},
-		"other sequence":         {load("a", 50), keyCall(keyedB, "a"), true},
-		"loaded as it is":        {load("a", 5), keyCall(keyedA, "a"), true},
-		"loaded before START":    {load("b", 0), keyCall(keyedA, "b"), true},
-		"loaded ahead":           {load("a", 6), keyCall(keyedA, "b", "a"), false},
-		"new key":                {load("b", 1), keyCall(keyedA, "b"), false},
-		"stored request":         {load("a", 50), requestCall(keyedA, "a", "stored"), true},
-		"loaded request":         {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 9, true) }, requestCall(keyedA, "a", "r"), false},
-		"loaded earlier request": {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 3, true) }, requestCall(keyedA, "a", "r"), false},
-		"resumed without skip":   {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 0) }, keyCall(keyedA, "a"), true},
-		"skipped":                {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 1) }, keyCall(keyedA, "a"), false},
-		"offset, existing key":   {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "a"), true},
-		"offset, new key":        {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "b"), false},
+		"other key":           {load("b", 50), keyCall(keyedA, "a"), true},
+		"other sequence":      {load("a", 50), keyCall(keyedB, "a"), true},
+		"loaded as it is":     {load("a", 5), keyCall(keyedA, "a"), true},
+		"loaded before START": {load("b", 0), keyCall(keyedA, "b"), true},
+		"loaded ahead":        {load("a", 6), keyCall(keyedA, "b", "a"), false},
+		"new key":             {load("b", 1), keyCall(keyedA, "b"), false},
+		"stored request":      {load("a", 50), requestCall(keyedA, "a", "stored"), true},
+		"loaded request": {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 9, true) },
+			requestCall(keyedA, "a", "r"), false},
+		"loaded earlier request": {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 3, true) },
+			requestCall(keyedA, "a", "r"), false},
+		"resumed without skip": {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 0) },
+			keyCall(keyedA, "a"), true},
+		"skipped": {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 1) },
+			keyCall(keyedA, "a"), false},
+		"offset, existing key": {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) },
+			keyCall(keyedA, "a"), true},
+		"offset, new key": {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) },
+			keyCall(keyedA, "b"), false},
 		"discarded": {func(tx *Tx, _ *Sequence) error {
 			tx.DiscardKeys()
 			return nil
@@ -281,7 +300,9 @@ func TestCheckKeyCall(t *testing.T) {
 		tx := s.begin()
 		s.ok(test.change(tx, s.seq(keyedA)))
 
-		err := tx.CheckKeyCall(s.seq(test.call.ID.Sequence), &test.call, func() (*counters.Set, error) { return s.Counters(test.call.ID), nil })
+		err := tx.CheckKeyCall(s.seq(test.call.ID.Sequence), &test.call, func() (*counters.Set, error) {
+			return s.Counters(test.call.ID), nil
+		})
 		if (err == nil) != test.safe {
 			t.Errorf("%s: got %v", name, err)
 		}

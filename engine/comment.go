@@ -105,7 +105,8 @@ func (n *notes) fork() notes { return notes{denseFork(n.dense), n.leaseBytes} }
 // ordered by class, column and provider. Comments have no provider, so they sort before security labels.
 func compareNotes(o Object, k Key) int {
 	x := o.Key()
-	return cmp.Or(cmp.Compare(x.Second, k.Second), cmp.Compare(uint32(x.Sub), uint32(k.Sub)), cmp.Compare(x.Provider, k.Provider))
+	return cmp.Or(cmp.Compare(x.Second, k.Second), cmp.Compare(uint32(x.Sub), uint32(k.Sub)),
+		cmp.Compare(x.Provider, k.Provider))
 }
 
 // find returns the comment or security label with key k, or nil if there is none.

@@ -13,10 +13,22 @@ func TestBranch(t *testing.T) {
 	oid := s.create(tx, "s")
 	other := s.create(tx, "other")
 	s.must(errorOf(s.commit(tx)))
-	s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, Count: 33}}})
-	exact := ReleaseItem{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, State: sequence.State{LastValue: 7, LogCount: 26, IsCalled: true}}
+	s.apply(&Reserve{Items: []ReserveItem{{
+		ID:    SequenceID{PostgresDatabase, oid},
+		Epoch: s.position(oid).Epoch,
+		Count: 33,
+	}}})
+	exact := ReleaseItem{
+		ID:    SequenceID{PostgresDatabase, oid},
+		Epoch: s.position(oid).Epoch,
+		State: sequence.State{LastValue: 7, LogCount: 26, IsCalled: true},
+	}
 	over := ReleaseItem{ID: SequenceID{PostgresDatabase, other}, Epoch: 99, State: exact.State}
-	create := &CreateDatabase{Database: DatabaseInfo{OID: s.next(), Name: "d", Owner: BootstrapSuperuser}, Template: PostgresDatabase, Exact: []ReleaseItem{exact, over}}
+	create := &CreateDatabase{
+		Database: DatabaseInfo{OID: s.next(), Name: "d", Owner: BootstrapSuperuser},
+		Template: PostgresDatabase,
+		Exact:    []ReleaseItem{exact, over},
+	}
 	s.must(errorOf(s.apply(create)))
 
 	db := create.Database.OID
@@ -65,11 +77,17 @@ func TestBranch(t *testing.T) {
 
 func TestRenameDatabase(t *testing.T) {
 	s := newScript(t)
-	s.must(errorOf(s.apply(&CreateDatabase{Database: DatabaseInfo{OID: s.next(), Name: "d", Owner: BootstrapSuperuser}, Template: Template1Database})))
+	s.must(errorOf(s.apply(&CreateDatabase{
+		Database: DatabaseInfo{OID: s.next(), Name: "d", Owner: BootstrapSuperuser},
+		Template: Template1Database,
+	})))
 	d, _ := s.store.Catalog().Database("d")
 	next := d.DatabaseInfo
 	next.Name = "e"
-	s.must(s.put(&next, &Comment{Class: ClassDatabase, OID: d.OID, Text: "x"}, &Setting{Database: d.OID, Config: []Parameter{{"a", "b"}}}))
+	s.must(s.put(&next, &Comment{Class: ClassDatabase, OID: d.OID, Text: "x"}, &Setting{
+		Database: d.OID,
+		Config:   []Parameter{{"a", "b"}},
+	}))
 
 	if _, there := s.store.Catalog().Database("d"); there {
 		t.Error("the database is still found under its old name")
@@ -102,7 +120,10 @@ func BenchmarkBranch(b *testing.B) {
 			for b.Loop() {
 				index++
 				oid++
-				s.Apply(index, &CreateDatabase{Database: DatabaseInfo{OID: oid, Name: "d", Owner: BootstrapSuperuser}, Template: 1000})
+				s.Apply(index, &CreateDatabase{
+					Database: DatabaseInfo{OID: oid, Name: "d", Owner: BootstrapSuperuser},
+					Template: 1000,
+				})
 				s.Apply(index, &DropDatabase{OID: oid, Expect: index})
 			}
 		})

@@ -101,7 +101,13 @@ func ownNode[V any](t *dense[V], n *node[V]) *node[V] {
 // setEntry adds or replaces an entry in the subtree n and returns the subtree's new root.
 func setEntry[V any](t *dense[V], n *node[V], oid OID, v V) *node[V] {
 	if n == nil || !covers(n, oid) {
-		run := &node[V]{owner: t.owner, first: oid &^ (fanout - 1), occupied: 1 << (oid % fanout), count: 1, items: []V{v}}
+		run := &node[V]{
+			owner:    t.owner,
+			first:    oid &^ (fanout - 1),
+			occupied: 1 << (oid % fanout),
+			count:    1,
+			items:    []V{v},
+		}
 		if n == nil {
 			return run
 		}
@@ -136,7 +142,13 @@ func joinNodes[V any](t *dense[V], a, b *node[V]) *node[V] {
 		a, b = b, a
 	}
 
-	p := &node[V]{owner: t.owner, first: a.first, level: max(a.level, b.level), count: a.count + b.count, children: []*node[V]{a, b}}
+	p := &node[V]{
+		owner:    t.owner,
+		first:    a.first,
+		level:    max(a.level, b.level),
+		count:    a.count + b.count,
+		children: []*node[V]{a, b},
+	}
 	for !covers(p, b.first) {
 		p.level++
 	}

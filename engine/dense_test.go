@@ -185,7 +185,11 @@ func TestPackedPosition(t *testing.T) {
 	for _, last := range []int64{math.MinInt64, -1, 0, math.MaxInt64} {
 		for _, called := range []bool{false, true} {
 			for _, index := range []uint64{0, 1, maxIndex} {
-				p := Position{State: sequence.State{LastValue: last, LogCount: -last, IsCalled: called}, Epoch: index, Serial: index}
+				p := Position{
+					State:  sequence.State{LastValue: last, LogCount: -last, IsCalled: called},
+					Epoch:  index,
+					Serial: index,
+				}
 				if got := pack(p).unpack(); got != p {
 					t.Errorf("%+v became %+v", p, got)
 				}
@@ -273,7 +277,8 @@ func TestDenseHasOneForm(t *testing.T) {
 		}
 
 		var gone, come, wantGone, wantCome []int
-		differences(a.root, b.root, func(x, y int) bool { return x == y }, func(v int) { gone = append(gone, v) }, func(v int) { come = append(come, v) })
+		differences(a.root, b.root, func(x, y int) bool { return x == y }, func(v int) { gone = append(gone, v) },
+			func(v int) { come = append(come, v) })
 
 		for x, v := range was {
 			if now, there := twin[x]; !there || now != v {

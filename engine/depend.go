@@ -472,7 +472,9 @@ func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 	}
 
 	n := len(next.Constraints)
-	next.Constraints = slices.DeleteFunc(next.Constraints, func(c Constraint) bool { return gone[ConstraintRef(t.OID, c.OID)] })
+	next.Constraints = slices.DeleteFunc(next.Constraints, func(c Constraint) bool {
+		return gone[ConstraintRef(t.OID, c.OID)]
+	})
 	next.Triggers = slices.DeleteFunc(next.Triggers, func(x Trigger) bool { return gone[TriggerRef(t.OID, x.OID)] })
 	return next, different || len(next.Constraints) != n || len(next.Triggers) != len(t.Triggers)
 }

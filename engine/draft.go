@@ -189,7 +189,9 @@ func (v *draft) unlink(o Object) {
 		}
 		v.d.indexOffline(o.OID, o.Offline(), 0)
 	case *Table:
-		o.uses(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) { v.d.references.remove(table, o.OID) })
+		o.uses(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) {
+			v.d.references.remove(table, o.OID)
+		})
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
 		for _, u := range o.viewUses() {
 			v.d.viewed.remove(u.OID, o.OID)

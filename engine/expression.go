@@ -54,7 +54,8 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		switch {
-		case c.Default == nil || !slices.ContainsFunc(c.Default.Pieces, func(text string) bool { return namesType(text, typ) }):
+		case c.Default == nil ||
+			!slices.ContainsFunc(c.Default.Pieces, func(text string) bool { return namesType(text, typ) }):
 		case c.Generated:
 			list = append(list, TableRef(t.OID, int16(i+1)))
 		default:
@@ -75,7 +76,8 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	}
 
 	d.IndexesOf(t.OID, func(i *Index) bool {
-		if namesType(i.Predicate, typ) || slices.ContainsFunc(i.Columns, func(c IndexColumn) bool { return namesType(c.Expression, typ) }) {
+		if namesType(i.Predicate, typ) ||
+			slices.ContainsFunc(i.Columns, func(c IndexColumn) bool { return namesType(c.Expression, typ) }) {
 			list = append(list, TableRef(i.OID, 0))
 		}
 		return true

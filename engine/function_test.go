@@ -30,7 +30,8 @@ func functionStore(t *testing.T) *Store {
 		Writes: []Write{
 			&Put{Object: plainFunction(testFunction, PublicNamespace)},
 			&Put{Object: &Schema{OID: testSchema, Name: "app", Owner: BootstrapSuperuser}},
-			&Put{Object: &Table{OID: testTable, Schema: PublicNamespace, Name: "t", Columns: []Column{{Name: "a", Type: 23}}}},
+			&Put{Object: &Table{OID: testTable, Schema: PublicNamespace, Name: "t",
+				Columns: []Column{{Name: "a", Type: 23}}}},
 			&Put{Object: &Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Domain: &Domain{Type: 23}}},
 		},
 	}); r.Err != nil {
@@ -48,15 +49,21 @@ func TestFunctionConflicts(t *testing.T) {
 	caller.Params[0].Default = FunctionMark(testFunction) + "()"
 
 	for name, pair := range map[string][2]Write{
-		"schema":   {drop(ClassSchema, testSchema), create(plainFunction(20010, testSchema))},
-		"domain":   {drop(ClassType, testDomain), create(plainFunction(20010, PublicNamespace, testDomain|ArrayTypes))},
-		"row type": {drop(ClassRelation, testTable), create(plainFunction(20010, PublicNamespace, RowArrayType(testTable)))},
-		"default":  {drop(ClassFunction, testFunction), create(caller)},
+		"schema": {drop(ClassSchema, testSchema), create(plainFunction(20010, testSchema))},
+		"domain": {drop(ClassType, testDomain), create(plainFunction(20010, PublicNamespace, testDomain|ArrayTypes))},
+		"row type": {
+			drop(ClassRelation, testTable),
+			create(plainFunction(20010, PublicNamespace, RowArrayType(testTable))),
+		},
+		"default": {drop(ClassFunction, testFunction), create(caller)},
 		"trigger": {drop(ClassFunction, testFunction), create(&Table{OID: 20010, Schema: PublicNamespace, Name: "u",
 			Triggers: []Trigger{{OID: 20011, Function: testFunction}}})},
 		"view": {drop(ClassFunction, testFunction), create(&Table{OID: 20010, Schema: PublicNamespace, Name: "u",
 			View: &View{Uses: []Use{{Ref: FunctionRef(testFunction)}}}})},
-		"signature": {create(plainFunction(20010, PublicNamespace, 25)), create(plainFunction(20011, PublicNamespace, 25))},
+		"signature": {
+			create(plainFunction(20010, PublicNamespace, 25)),
+			create(plainFunction(20011, PublicNamespace, 25)),
+		},
 	} {
 		for first := range pair {
 			s := functionStore(t)
@@ -74,13 +81,18 @@ func TestFunctionConflicts(t *testing.T) {
 func TestDropFunctionRemovesOnlyItsCallers(t *testing.T) {
 	tx := Begin(functionStore(t).Catalog(), PostgresDatabase, nil)
 	call := FunctionMark(testFunction) + "()"
-	checks := []Constraint{{OID: 20010, Name: "calls", Kind: ConstraintCheck, Check: call}, {OID: 20011, Name: "kept", Kind: ConstraintCheck, Check: "true"}}
+	checks := []Constraint{
+		{OID: 20010, Name: "calls", Kind: ConstraintCheck, Check: call},
+		{OID: 20011, Name: "kept", Kind: ConstraintCheck, Check: "true"},
+	}
 	for _, o := range []Object{
-		&Table{OID: testTable, Schema: PublicNamespace, Name: "t", Version: 2, Constraints: checks, Triggers: []Trigger{{OID: 20012, Function: testFunction}},
-			Columns: []Column{{Name: "a", Type: 23, Default: &Default{OID: 20013, Pieces: []string{call}}}}},
+		&Table{OID: testTable, Schema: PublicNamespace, Name: "t", Version: 2, Constraints: checks,
+			Triggers: []Trigger{{OID: 20012, Function: testFunction}},
+			Columns:  []Column{{Name: "a", Type: 23, Default: &Default{OID: 20013, Pieces: []string{call}}}}},
 		&Index{OID: 20014, Schema: PublicNamespace, Name: "i", Table: testTable, Predicate: call},
 		&Comment{Class: ClassTrigger, OID: 20012, Text: "x"},
-		&Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Version: 2, Domain: &Domain{Type: 23, Checks: []Constraint{{OID: 20015, Check: call}}}},
+		&Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Version: 2,
+			Domain: &Domain{Type: 23, Checks: []Constraint{{OID: 20015, Check: call}}}},
 	} {
 		if err := tx.Put(o); err != nil {
 			t.Fatal(err)
@@ -97,7 +109,8 @@ func TestDropFunctionRemovesOnlyItsCallers(t *testing.T) {
 	domain, _ := db.TypeByOID(testDomain)
 
 	_, commented := db.Comment(ClassTrigger, 20012, 0)
-	if table.Columns[0].Default != nil || len(table.Triggers)+len(domain.Domain.Checks)+db.IndexCount()+db.FunctionCount() > 0 || commented ||
+	if table.Columns[0].Default != nil ||
+		len(table.Triggers)+len(domain.Domain.Checks)+db.IndexCount()+db.FunctionCount() > 0 || commented ||
 		!slices.EqualFunc(table.Constraints, checks[1:], func(a, b Constraint) bool { return a.OID == b.OID }) {
 		t.Errorf("table %+v, domain %+v, comment %v", table, domain.Domain, commented)
 	}

@@ -39,7 +39,10 @@ func TestResumeCountsForOneHoldAndDatabase(t *testing.T) {
 	s.resumeHeld(keyedB)
 	s.wantHeld(SequenceID{PostgresDatabase, keyedA})
 	s.resumeHeld(keyedA)
-	s.apply(&CreateDatabase{Template: PostgresDatabase, Database: DatabaseInfo{OID: branch, Name: "branch", Owner: BootstrapSuperuser}})
+	s.apply(&CreateDatabase{
+		Template: PostgresDatabase,
+		Database: DatabaseInfo{OID: branch, Name: "branch", Owner: BootstrapSuperuser},
+	})
 	s.wantHeld(SequenceID{branch, keyedA}, SequenceID{branch, keyedB})
 }
 

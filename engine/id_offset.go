@@ -18,7 +18,12 @@ func (d *Database) IDOffset(seq OID) idrange.Offset {
 
 // SetIDOffset records the offset of a sequence. It does not move the sequence.
 func (t *Tx) SetIDOffset(seq OID, offset idrange.Offset) error {
-	marker := &Comment{Class: ClassRelation, OID: seq, Column: columnIDOffset, Text: strconv.FormatInt(int64(offset), 10)}
+	marker := &Comment{
+		Class:  ClassRelation,
+		OID:    seq,
+		Column: columnIDOffset,
+		Text:   strconv.FormatInt(int64(offset), 10),
+	}
 	if offset == 0 {
 		return t.DropMarker(marker)
 	}

@@ -21,7 +21,13 @@ type keyStore struct {
 
 const keyedA, keyedB, keyedNew OID = 20000, 20001, 20002
 
-var keysLabel = (&Extension{OID: ExtensionOID(KeysExtension), Name: KeysExtension, Version: "1.0", Schema: PublicNamespace, Owner: BootstrapSuperuser}).Object()
+var keysLabel = (&Extension{
+	OID:     ExtensionOID(KeysExtension),
+	Name:    KeysExtension,
+	Version: "1.0",
+	Schema:  PublicNamespace,
+	Owner:   BootstrapSuperuser,
+}).Object()
 
 func newKeyStore(t *testing.T) *keyStore {
 	s := &keyStore{Store: NewStore(), t: t}
@@ -117,13 +123,14 @@ func (s *keyStore) expectWith(room int64, want string, calls ...KeyCall) {
 
 func TestAllocateCallsAreIndependent(t *testing.T) {
 	s := newKeyStore(t)
-	s.expect("[1 1 2] 2200H [3] [1] 42P01 54000 [4] [4] [2] []", keyCall(keyedA, "a", "b", "a"), keyCall(keyedA, slices.Repeat([]string{"a"}, 99)...),
+	s.expect("[1 1 2] 2200H [3] [1] 42P01 54000 [4] [4] [2] []", keyCall(keyedA, "a", "b", "a"),
+		keyCall(keyedA, slices.Repeat([]string{"a"}, 99)...),
 		keyCall(keyedA, "a"), keyCall(keyedB, "a"), keyCall(keyedNew, "a"), keyCall(keyedA, strings.Repeat("x", 256)),
 		requestCall(keyedA, "a", ""), requestCall(keyedA, "a", ""), requestCall(keyedA, "b", ""), keyCall(keyedA))
 
 	view := s.Counters(SequenceID{PostgresDatabase, keyedA})
-	s.expectWith(20, "[1] 53200 53200 [5] [4]", keyCall(keyedA, "c"), keyCall(keyedA, "d"), requestCall(keyedA, "a", "r"),
-		keyCall(keyedA, "a"), requestCall(keyedA, "a", ""))
+	s.expectWith(20, "[1] 53200 53200 [5] [4]", keyCall(keyedA, "c"), keyCall(keyedA, "d"),
+		requestCall(keyedA, "a", "r"), keyCall(keyedA, "a"), requestCall(keyedA, "a", ""))
 
 	if got := maps.Collect(view.All); !maps.Equal(got, map[string]int64{"a": 4, "b": 2}) {
 		t.Errorf("an earlier view has changed to %v", got)
@@ -142,7 +149,11 @@ func TestMaxGrowthCoversRequests(t *testing.T) {
 // TestChainedCallsStopAtTheFirstError checks that the rest of a pipeline allocates nothing, wherever the error occurs,
 // and that the next session's pipeline runs.
 func TestChainedCallsStopAtTheFirstError(t *testing.T) {
-	for failing, want := range []string{"42P01 25P02 25P02 [1] [2]", "[1] 42P01 25P02 [2] [3]", "[1] [2] 42P01 [3] [4]"} {
+	for failing, want := range []string{
+		"42P01 25P02 25P02 [1] [2]",
+		"[1] 42P01 25P02 [2] [3]",
+		"[1] [2] 42P01 [3] [4]",
+	} {
 		calls := slices.Repeat([]KeyCall{keyCall(keyedA, "a")}, 5)
 		calls[failing] = keyCall(keyedNew, "a")
 		calls[1].Chained = true
@@ -159,7 +170,8 @@ func TestDeleteConflictsWithAnAllocation(t *testing.T) {
 		tx := s.begin()
 		altered := *s.seq(keyedA)
 		altered.Params.Increment = increment
-		s.ok(tx.AlterSequence(&altered, Definition{Params: altered.Params, State: sequence.State{LastValue: 1}}, Position{}))
+		s.ok(tx.AlterSequence(&altered,
+			Definition{Params: altered.Params, State: sequence.State{LastValue: 1}}, Position{}))
 		s.ok(tx.LoadKey(&altered, "a", 50))
 		s.commit(tx, "")
 
@@ -245,7 +257,8 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 	s.ok(tx.DeleteKey(s.seq(keyedA), "a", 1))
 	s.ok(tx.LoadRequest(s.seq(keyedB), "a", "r", 7, false))
 	s.commit(tx, "")
-	s.expect("[2 1] [2] [7] [8]", keyCall(keyedA, "b", "a"), requestCall(keyedA, "a", "r"), requestCall(keyedB, "a", "r"), keyCall(keyedB, "a"))
+	s.expect("[2 1] [2] [7] [8]", keyCall(keyedA, "b", "a"), requestCall(keyedA, "a", "r"),
+		requestCall(keyedB, "a", "r"), keyCall(keyedB, "a"))
 }
 
 func TestKeyChangesFollowTheTransaction(t *testing.T) {
@@ -281,7 +294,10 @@ func TestKeyChangesFollowTheTransaction(t *testing.T) {
 func TestDropsRemoveKeys(t *testing.T) {
 	s := newKeyStore(t)
 	s.expect("[1] [1]", requestCall(keyedA, "a", "r"), keyCall(keyedB, "a"))
-	s.apply(&CreateDatabase{Database: DatabaseInfo{OID: 30000, Name: "branch", Owner: BootstrapSuperuser}, Template: PostgresDatabase})
+	s.apply(&CreateDatabase{
+		Database: DatabaseInfo{OID: 30000, Name: "branch", Owner: BootstrapSuperuser},
+		Template: PostgresDatabase,
+	})
 	version := s.index
 	inBranch := KeyCall{ID: SequenceID{30000, keyedA}, Keys: []string{"a"}}
 	s.expect("[2] [2] [3]", keyCall(keyedA, "a"), inBranch, inBranch)
@@ -349,7 +365,8 @@ func TestKeyOutsideTheBoundsIsExplained(t *testing.T) {
 	s.commit(tx, "")
 
 	err := s.apply(&Allocate{Calls: []KeyCall{keyCall(keyedA, "100%d")}}).Keys[0].Err
-	if err == nil || !strings.Contains(err.Message, `key "100%d" is below the minimum value`) || !strings.Contains(err.Detail, "(-1) is outside the bounds") {
+	if err == nil || !strings.Contains(err.Message, `key "100%d" is below the minimum value`) ||
+		!strings.Contains(err.Detail, "(-1) is outside the bounds") {
 		t.Errorf("got %+v", err)
 	}
 }

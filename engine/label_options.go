@@ -98,7 +98,8 @@ func (s *Sequence) Retain() uint32 {
 // ErrSetShuffled returns the error for a call of the named function, such as setval, that would set the position of a
 // shuffled sequence.
 func ErrSetShuffled(function string, seq *Sequence) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use %s on shuffled sequence \"%s\"", function, seq.Name).
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use %s on shuffled sequence \"%s\"",
+		function, seq.Name).
 		WithDetail("The function sets the sequence's position, which is unrelated to the values that nextval returns.").
 		WithHint("Omit the call. An argument such as max(id) would move the sequence close to the end of its range. Loading rows with IDs from this sequence requires no change to it. " +
 			"After a restore, pass the IDs in use to seqd.advance_shuffled.")

@@ -48,14 +48,16 @@ func overtakenCommands(s *keyStore) map[string]overtakenCommand {
 	s.create(create, keyedNew)
 	other, _ := s.catalog.DatabaseByOID(mergeDatabase)
 	return map[string]overtakenCommand{
-		"rename":          {alter(func(w *PutSequence) { w.Sequence.Name = "renamed" }), "", "a"},
-		"increment":       {alter(func(w *PutSequence) { w.Sequence.Params.Increment = 2 }), "a", "a"},
-		"offline":         {alter(func(w *PutSequence) { w.Sequence.Options = &LabelOptions{Offline: 60} }), "a", "a"},
-		"retain":          {alter(func(w *PutSequence) { w.Sequence.Options = &LabelOptions{Retain: 60} }), "", "a"},
-		"restart":         {alter(func(w *PutSequence) { w.Position, w.Move = &sequence.State{LastValue: 9}, MoveTo }), "a", "a"},
-		"drop":            {commit(&DropSequence{OID: keyedA, Expect: a.Version}), "a", "a"},
-		"create":          {create.Commit(), "c", "c"},
-		"delete key":      {&Commit{Database: PostgresDatabase, Keys: []ChangeKeys{{Sequence: keyedA, Delete: []KeyValue{{"old", 1}}}}}, "", "a"},
+		"rename":    {alter(func(w *PutSequence) { w.Sequence.Name = "renamed" }), "", "a"},
+		"increment": {alter(func(w *PutSequence) { w.Sequence.Params.Increment = 2 }), "a", "a"},
+		"offline":   {alter(func(w *PutSequence) { w.Sequence.Options = &LabelOptions{Offline: 60} }), "a", "a"},
+		"retain":    {alter(func(w *PutSequence) { w.Sequence.Options = &LabelOptions{Retain: 60} }), "", "a"},
+		"restart": {alter(func(w *PutSequence) { w.Position, w.Move = &sequence.State{LastValue: 9}, MoveTo }),
+			"a", "a"},
+		"drop":   {commit(&DropSequence{OID: keyedA, Expect: a.Version}), "a", "a"},
+		"create": {create.Commit(), "c", "c"},
+		"delete key": {&Commit{Database: PostgresDatabase,
+			Keys: []ChangeKeys{{Sequence: keyedA, Delete: []KeyValue{{"old", 1}}}}}, "", "a"},
 		"create database": {copyOfPostgres(s, mergeDatabase+1), "abce", "abce"},
 		"drop database":   {&DropDatabase{OID: mergeDatabase, Expect: other.Version}, "d", "d"},
 		"allocate":        {allocateKeys(mergeSequences[0], "old", "slow"), "", "a"},
@@ -72,7 +74,8 @@ func mergeState(s *Store) string {
 	state := fmt.Sprintln(maps.Collect(s.Positions), s.KeyUsage())
 	for _, id := range mergeSequences {
 		if seq, _ := s.sequence(id); seq != nil {
-			state += fmt.Sprintln(id, seq.Name, seq.Version, maps.Collect(s.Counters(id).All), s.DatabaseKeyUsage(id.Database))
+			state += fmt.Sprintln(id, seq.Name, seq.Version, maps.Collect(s.Counters(id).All),
+				s.DatabaseKeyUsage(id.Database))
 		}
 	}
 
@@ -114,7 +117,8 @@ func TestMergeEqualsLogOrder(t *testing.T) {
 			}
 
 			if positions != slow.positions || keys != slow.keys {
-				t.Errorf("the positions of %q and the keys of %q must wait, want %q and %q", positions, keys, slow.positions, slow.keys)
+				t.Errorf("the positions of %q and the keys of %q must wait, want %q and %q",
+					positions, keys, slow.positions, slow.keys)
 			}
 
 			for n := range len(later) + 1 {

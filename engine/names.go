@@ -49,7 +49,9 @@ func (n *names) page(name string) (key string, p *page) { return tableFloor(n.pa
 // search returns the position of a relation in the page. If the relation is not found, it returns the insertion
 // point and false.
 func (p *page) search(by finder, schema OID, name string) (int, bool) {
-	return slices.BinarySearchFunc(p.list, name, func(oid OID, _ string) int { return compareName(by, oid, schema, name) })
+	return slices.BinarySearchFunc(p.list, name, func(oid OID, _ string) int {
+		return compareName(by, oid, schema, name)
+	})
 }
 
 // compareName compares the schema and name of a relation with the given ones.

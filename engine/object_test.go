@@ -72,9 +72,12 @@ func TestNamesOfEachClass(t *testing.T) {
 		code sqlstate.Code
 		text string
 	}{
-		{func(oid OID) Object { return &Role{OID: oid, Name: "n"} }, sqlstate.DuplicateObject, `role "n" already exists`},
-		{func(oid OID) Object { return &Schema{OID: oid, Name: "n", Owner: 10} }, sqlstate.DuplicateSchema, `schema "n" already exists`},
-		{func(oid OID) Object { return &Table{OID: oid, Schema: PublicNamespace, Name: "n"} }, sqlstate.DuplicateTable, `relation "n" already exists`},
+		{func(oid OID) Object { return &Role{OID: oid, Name: "n"} }, sqlstate.DuplicateObject,
+			`role "n" already exists`},
+		{func(oid OID) Object { return &Schema{OID: oid, Name: "n", Owner: 10} },
+			sqlstate.DuplicateSchema, `schema "n" already exists`},
+		{func(oid OID) Object { return &Table{OID: oid, Schema: PublicNamespace, Name: "n"} },
+			sqlstate.DuplicateTable, `relation "n" already exists`},
 	} {
 		a, b := s.begin(), s.begin()
 		s.must(a.Put(tt.make(s.next())))
@@ -86,7 +89,8 @@ func TestNamesOfEachClass(t *testing.T) {
 		s.wants(errorOf(s.commit(b)), tt.code, tt.text)
 	}
 
-	s.wants(s.begin().CreateSequence(NewSequence{OID: s.next(), Schema: PublicNamespace, Name: "n"}), sqlstate.DuplicateTable, `relation "n" already exists`)
+	s.wants(s.begin().CreateSequence(NewSequence{OID: s.next(), Schema: PublicNamespace, Name: "n"}),
+		sqlstate.DuplicateTable, `relation "n" already exists`)
 	d, _ := s.store.Catalog().Database("postgres")
 	info := d.DatabaseInfo
 	info.Name = "template1"
@@ -139,19 +143,35 @@ func TestNoDanglingReferences(t *testing.T) {
 	byDefault := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
 		next := r.(*Table).Clone()
-		next.Columns[0].Default = &Default{OID: s.next(), Pieces: []string{"nextval(", ")"}, Sequences: []OID{find(tx, "s").OID}}
+		next.Columns[0].Default = &Default{
+			OID:       s.next(),
+			Pieces:    []string{"nextval(", ")"},
+			Sequences: []OID{find(tx, "s").OID},
+		}
 		s.must(tx.Put(next))
 	}
 
 	index := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
-		s.must(tx.Put(&Index{OID: s.next(), Schema: PublicNamespace, Name: "i", Table: r.Key().OID, Columns: []IndexColumn{{Number: 1}}}))
+		s.must(tx.Put(&Index{
+			OID:     s.next(),
+			Schema:  PublicNamespace,
+			Name:    "i",
+			Table:   r.Key().OID,
+			Columns: []IndexColumn{{Number: 1}},
+		}))
 	}
 
 	foreign := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
 		other := s.table("u", "a")
-		other.Constraints = []Constraint{{OID: s.next(), Name: "f", Kind: ConstraintForeign, Columns: []int16{1}, References: r.Key().OID}}
+		other.Constraints = []Constraint{{
+			OID:        s.next(),
+			Name:       "f",
+			Kind:       ConstraintForeign,
+			Columns:    []int16{1},
+			References: r.Key().OID,
+		}}
 		s.must(tx.Put(other))
 	}
 
@@ -202,7 +222,8 @@ func TestNoDanglingReferences(t *testing.T) {
 			}
 
 			s := newScript(t)
-			s.must(s.put(s.table("t", "a"), &Schema{OID: s.next(), Name: "n", Owner: 10}, &Role{OID: s.next(), Name: "r"}))
+			s.must(s.put(s.table("t", "a"), &Schema{OID: s.next(), Name: "n", Owner: 10},
+				&Role{OID: s.next(), Name: "r"}))
 			tx := s.begin()
 			s.create(tx, "s")
 			s.commit(tx)
@@ -286,7 +307,12 @@ func TestAttachedObjectsAreDropped(t *testing.T) {
 func TestDropColumnDropsComment(t *testing.T) {
 	s := newScript(t)
 	table := s.table("t", "a", "b")
-	s.must(s.put(table, &Comment{Class: ClassRelation, OID: table.OID, Column: 1, Text: "a"}, &Comment{Class: ClassRelation, OID: table.OID, Column: 2, Text: "b"}))
+	s.must(s.put(table, &Comment{Class: ClassRelation, OID: table.OID, Column: 1, Text: "a"}, &Comment{
+		Class:  ClassRelation,
+		OID:    table.OID,
+		Column: 2,
+		Text:   "b",
+	}))
 	next := table.Clone()
 	next.Columns[0].Dropped = true
 	s.must(s.put(next))
@@ -327,7 +353,11 @@ func TestDropAndRecreateInOneTransaction(t *testing.T) {
 
 func TestTooLarge(t *testing.T) {
 	s := newScript(t)
-	s.wants(s.begin().SetComment(&Comment{Class: ClassSchema, OID: PublicNamespace, Text: strings.Repeat("x", maxObjectSize+1)}),
+	s.wants(s.begin().SetComment(&Comment{
+		Class: ClassSchema,
+		OID:   PublicNamespace,
+		Text:  strings.Repeat("x", maxObjectSize+1),
+	}),
 		sqlstate.ProgramLimitExceeded, "too large")
 }
 
@@ -338,7 +368,14 @@ func TestCommitOfASchemaAndItsRelations(t *testing.T) {
 	tx := s.begin()
 	d, err := CreateOptions(nil)
 	s.must(err)
-	s.must(tx.CreateSequence(NewSequence{OID: s.next(), Schema: PublicNamespace, Name: "s", Owner: 10, Persistence: Permanent, Definition: d}))
+	s.must(tx.CreateSequence(NewSequence{
+		OID:         s.next(),
+		Schema:      PublicNamespace,
+		Name:        "s",
+		Owner:       10,
+		Persistence: Permanent,
+		Definition:  d,
+	}))
 	public, _ := tx.Database().SchemaByOID(PublicNamespace)
 	next := *public
 	next.Owner = BootstrapSuperuser

@@ -292,8 +292,10 @@ func (o *Option) int64() (int64, error) {
 		return v, nil
 	}
 	if strings.Trim(o.Value, "+-0123456789") == "" {
-		return 0, sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "value \"%s\" is out of range for type bigint", o.Value)
+		return 0, sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
+			"value \"%s\" is out of range for type bigint", o.Value)
 	}
 
-	return 0, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "invalid input syntax for type bigint: \"%s\"", o.Value)
+	return 0, sqlstate.Errorf(sqlstate.InvalidTextRepresentation,
+		"invalid input syntax for type bigint: \"%s\"", o.Value)
 }

@@ -26,8 +26,10 @@ type RangePace struct {
 
 // ErrLargeRange returns the error for a range of more than MaxUsageRange values that needs the UPDATE privilege.
 func ErrLargeRange(count uint64) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to allocate %d values of a sequence in one call", count).
-		WithHint("Request at most %d values, or use a role that has the UPDATE privilege on the sequence.", int64(MaxUsageRange))
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+		"permission denied to allocate %d values of a sequence in one call", count).
+		WithHint("Request at most %d values, or use a role that has the UPDATE privilege on the sequence.",
+			int64(MaxUsageRange))
 }
 
 // CheckRange returns an error if a role needs the UPDATE privilege to take the next count values after the position
@@ -46,7 +48,9 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 
 	all := s.Params.StepsLeft(s.Params.Start)
 	if block.Count() > all/largeRangeShare || s.Params.StepsLeft(block.Last) < all/2 {
-		return ErrLargeRange(count).WithDetail("A range of this size must not take more than a thousandth of sequence %s, or reach its second half.", s.Name)
+		return ErrLargeRange(count).WithDetail(
+			"A range of this size must not take more than a thousandth of sequence %s, or reach its second half.",
+			s.Name)
 	}
 
 	return nil
@@ -56,7 +60,9 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 //
 // setval or a wrong clock can put a sequence years ahead. Ranges then stay available, but together they must not move
 // the sequence faster than the clock moves. checkLead adds each such range to pace.
-func (s *Sequence) checkLead(layout timeorder.Layout, from sequence.State, count uint64, nowMillis int64, pace *RangePace) *sqlstate.Error {
+func (s *Sequence) checkLead(
+	layout timeorder.Layout, from sequence.State, count uint64, nowMillis int64, pace *RangePace,
+) *sqlstate.Error {
 	limit := nowMillis + maxRangeLead
 	perMillisecond := (int64(1) << layout.Shift) / s.Params.Increment
 	if second := nowMillis / 1000; second > pace.second {
@@ -72,7 +78,9 @@ func (s *Sequence) checkLead(layout timeorder.Layout, from sequence.State, count
 		return nil
 	}
 
-	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to move sequence %s more than one minute ahead of the clock", s.Name).
-		WithDetail("The range has %d values, and the sequence has %d values for each millisecond.", count, perMillisecond).
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+		"permission denied to move sequence %s more than one minute ahead of the clock", s.Name).
+		WithDetail("The range has %d values, and the sequence has %d values for each millisecond.",
+			count, perMillisecond).
 		WithHint("Request fewer values, retry later, or use a role that has the UPDATE privilege on the sequence.")
 }

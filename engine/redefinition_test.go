@@ -43,7 +43,11 @@ func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
 	seq.ACL = acl.ACL{{Grantee: acl.Public, Grantor: BootstrapSuperuser, Granted: acl.Usage}}
 	wants(commit(&PutSequence{Sequence: seq, Expect: index}))
 	seq.Name = "b"
-	wants(commit(&PutSequence{Sequence: seq, Expect: index}), vacated("a"), Subject{Database: PostgresDatabase, Class: ClassRelation, OID: seq.OID})
+	wants(commit(&PutSequence{Sequence: seq, Expect: index}), vacated("a"), Subject{
+		Database: PostgresDatabase,
+		Class:    ClassRelation,
+		OID:      seq.OID,
+	})
 	wants(commit(&DropSequence{OID: seq.OID, Expect: index}), vacated("b"))
 
 	info := DatabaseInfo{OID: 20001, Name: "copy", Owner: BootstrapSuperuser}

@@ -124,7 +124,8 @@ func (r *Restore) Shared(o Object) error {
 	}
 
 	if !o.Key().Class.Shared() {
-		return fmt.Errorf("a per-database catalog object (object type %d) is stored outside any database", o.Key().Class)
+		return fmt.Errorf("a per-database catalog object (object type %d) is stored outside any database",
+			o.Key().Class)
 	}
 
 	return r.add(&draft{c, &Database{}}, o, false)

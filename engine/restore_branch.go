@@ -51,9 +51,15 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[packed], err error) {
 	d = &Database{}
 	for _, ok := range []bool{
-		root(r, roots[SchemaParts], &d.schemas), root(r, roots[DefaultACLParts], &d.defaultACLs), root(r, roots[TableParts], &d.tables),
-		root(r, roots[IndexParts], &d.indexes), root(r, roots[NoteParts], &d.notes.dense), root(r, roots[SequenceParts], &d.sequences),
-		root(r, roots[TypeParts], &d.types), root(r, roots[PositionParts], &positions), root(r, roots[FunctionParts], &d.functions),
+		root(r, roots[SchemaParts], &d.schemas),
+		root(r, roots[DefaultACLParts], &d.defaultACLs),
+		root(r, roots[TableParts], &d.tables),
+		root(r, roots[IndexParts], &d.indexes),
+		root(r, roots[NoteParts], &d.notes.dense),
+		root(r, roots[SequenceParts], &d.sequences),
+		root(r, roots[TypeParts], &d.types),
+		root(r, roots[PositionParts], &positions),
+		root(r, roots[FunctionParts], &d.functions),
 	} {
 		if !ok {
 			err = errPartBase
@@ -241,7 +247,8 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 	return dangles
 }
 
-var errPositions = errors.New("the current values of sequences in the snapshot do not match the database's list of sequences")
+var errPositions = errors.New(
+	"the current values of sequences in the snapshot do not match the database's list of sequences")
 
 // matches checks that the sequence definitions under the radix tree node s agree with the sequence positions under
 // the node p. Every sequence must have a position within its bounds, and every position must have a sequence. The

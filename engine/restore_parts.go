@@ -84,10 +84,12 @@ func partOfObjects[V Object](r *Restore, p *NewPart) (Part, error) {
 	for i, o := range p.Objects {
 		v, ok := o.(V)
 		if !ok {
-			return nil, fmt.Errorf("object %+v is stored in the wrong kind of snapshot tree node (kind %d)", o.Key(), p.Kind)
+			return nil, fmt.Errorf("object %+v is stored in the wrong kind of snapshot tree node (kind %d)",
+				o.Key(), p.Kind)
 		}
 		if oid := ownOID(o); oid >= r.store.catalog.nextOID {
-			return nil, fmt.Errorf("object has OID %d, but only OIDs below %d have been assigned", oid, r.store.catalog.nextOID)
+			return nil, fmt.Errorf("object has OID %d, but only OIDs below %d have been assigned",
+				oid, r.store.catalog.nextOID)
 		}
 		list[i] = v
 	}
@@ -185,7 +187,8 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 // not store their OID.
 func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part, error) {
 	n := &node[V]{first: p.First, level: uint8(p.Level), occupied: p.Occupied}
-	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.Occupied == 0 || p.Fresh&^p.Occupied != 0 {
+	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First ||
+		p.Occupied == 0 || p.Fresh&^p.Occupied != 0 {
 		return nil, errPartRange
 	}
 
@@ -230,7 +233,8 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 // lie within the slot that it occupies.
 func fillNode[V any](n *node[V], r *Restore, p *NewPart, base *node[V]) error {
 	fresh := p.Children
-	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.Occupied) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
+	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.Occupied) < 2 ||
+		len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
 		return errPartRange
 	}
 

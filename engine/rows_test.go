@@ -14,7 +14,13 @@ func rowsStore(t *testing.T) (*Store, OID) {
 	s := NewStore()
 	tx := Begin(s.Catalog(), PostgresDatabase, nil)
 	const table = 16400
-	err := tx.Put(&Table{OID: table, Schema: PublicNamespace, Name: "t", Owner: BootstrapSuperuser, Persistence: Permanent})
+	err := tx.Put(&Table{
+		OID:         table,
+		Schema:      PublicNamespace,
+		Name:        "t",
+		Owner:       BootstrapSuperuser,
+		Persistence: Permanent,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +174,10 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 	}
 
 	before := new(RowSizer).Measure(s.Contents())
-	r := s.Apply(5, &CreateDatabase{Database: DatabaseInfo{OID: 16500, Name: "branch", Owner: BootstrapSuperuser, ConnectionLimit: -1}, Template: PostgresDatabase})
+	r := s.Apply(5, &CreateDatabase{
+		Database: DatabaseInfo{OID: 16500, Name: "branch", Owner: BootstrapSuperuser, ConnectionLimit: -1},
+		Template: PostgresDatabase,
+	})
 	if r.Err != nil || new(RowSizer).Measure(s.Contents()) != before {
 		t.Fatalf("%v; a branch takes %d bytes", r.Err, new(RowSizer).Measure(s.Contents())-before)
 	}
@@ -187,7 +196,9 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 	own := s.Contents().Rows(16500, table)
 	template := s.Contents().Rows(PostgresDatabase, table)
 	var gone, added []string
-	template.Changes(own, func(r Row) { gone = append(gone, r.Values) }, func(r Row) { added = append(added, r.Values) })
+	template.Changes(own, func(r Row) { gone = append(gone, r.Values) }, func(r Row) {
+		added = append(added, r.Values)
+	})
 
 	if !slices.Equal(gone, []string{"0"}) || !slices.Equal(added, []string{"own"}) {
 		t.Errorf("the branch lacks %q, and has %q", gone, added)
@@ -236,7 +247,10 @@ func TestBytesOfBranches(t *testing.T) {
 
 	for oid := OID(20000); oid < 20003; oid++ {
 		index++
-		r := s.Apply(index, &CreateDatabase{Database: DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: BootstrapSuperuser}, Template: PostgresDatabase})
+		r := s.Apply(index, &CreateDatabase{
+			Database: DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: BootstrapSuperuser},
+			Template: PostgresDatabase,
+		})
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

@@ -36,7 +36,8 @@ func randomChange(random *rand.Rand) change {
 			next.Order ^= OrderNode
 			err = tx.Put(&next)
 		case 2:
-			err = tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: int64(len(text))}}, Position{})
+			err = tx.AlterSequence(seq,
+				Definition{Params: seq.Params, State: sequence.State{LastValue: int64(len(text))}}, Position{})
 		default:
 			err = tx.SetComment(&Comment{Class: ClassRelation, OID: seq.OID, Text: text})
 		}
@@ -264,6 +265,7 @@ func TestRefreshWithOtherDatabases(t *testing.T) {
 	}
 
 	if small, large := cost(200), cost(3000); large > 3*small {
-		t.Errorf("fifty changes elsewhere take %d bytes in a transaction of 200 changes, %d in one of 3,000", small, large)
+		t.Errorf("fifty changes elsewhere take %d bytes in a transaction of 200 changes, %d in one of 3,000",
+			small, large)
 	}
 }

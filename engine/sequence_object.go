@@ -146,7 +146,8 @@ func CheckBounds(function string, seq *Sequence, v int64) *sqlstate.Error {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
-		"%s: value %d is out of bounds for sequence \"%s\" (%d..%d)", function, v, seq.Name, seq.Params.Min, seq.Params.Max)
+		"%s: value %d is out of bounds for sequence \"%s\" (%d..%d)",
+		function, v, seq.Name, seq.Params.Min, seq.Params.Max)
 }
 
 // needsEpoch reports whether a change of definition makes the reserved and cached values of a sequence invalid.

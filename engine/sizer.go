@@ -282,7 +282,8 @@ func Footprint(o Object) int64 {
 	case *Sequence:
 		fixed = 180 // The definition, the position and the name index.
 	case *Table:
-		fixed += sizeOf[Table]() + uintptr(len(o.Columns))*sizeOf[Column]() + uintptr(len(o.Constraints))*sizeOf[Constraint]()
+		fixed += sizeOf[Table]() + uintptr(len(o.Columns))*sizeOf[Column]() +
+			uintptr(len(o.Constraints))*sizeOf[Constraint]()
 		fixed += uintptr(len(o.Triggers)) * sizeOf[Trigger]()
 	case *Function:
 		fixed += uintptr(len(o.Params)) * sizeOf[FunctionParam]()

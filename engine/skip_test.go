@@ -15,7 +15,10 @@ func manySequences(t testing.TB, databases, n int) *Store {
 	oid := OID(1000)
 	for db := range databases {
 		dbOID := oid
-		for _, err := range []error{r.Shared(&DatabaseInfo{OID: dbOID, Name: fmt.Sprint("d", db), Owner: 10}), r.In(dbOID, &Schema{OID: oid + 1, Name: "public"})} {
+		for _, err := range []error{
+			r.Shared(&DatabaseInfo{OID: dbOID, Name: fmt.Sprint("d", db), Owner: 10}),
+			r.In(dbOID, &Schema{OID: oid + 1, Name: "public"}),
+		} {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -26,7 +29,11 @@ func manySequences(t testing.TB, databases, n int) *Store {
 			p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
 			err := r.In(dbOID, &Sequence{OID: oid, Schema: dbOID + 1, Name: fmt.Sprint("s", i), Params: p})
 			if err == nil {
-				err = r.Position(SequenceID{dbOID, oid}, Position{State: sequence.State{LastValue: int64(1 + i), LogCount: 3, IsCalled: i%2 == 0}, Epoch: 1, Serial: 2})
+				err = r.Position(SequenceID{dbOID, oid}, Position{
+					State:  sequence.State{LastValue: int64(1 + i), LogCount: 3, IsCalled: i%2 == 0},
+					Epoch:  1,
+					Serial: 2,
+				})
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -219,7 +219,8 @@ func (t *Tx) EmptyTemporaryTables() error {
 		t.Database().Referencing(oid, func(other *Table) bool {
 			if !slices.Contains(tables, other.OID) {
 				err = sqlstate.New(sqlstate.FeatureNotSupported, "unsupported ON COMMIT and foreign key combination").
-					WithDetail("Table \"%s\" references \"%s\", but they do not have the same ON COMMIT setting.", other.Name, table.Name)
+					WithDetail("Table \"%s\" references \"%s\", but they do not have the same ON COMMIT setting.",
+						other.Name, table.Name)
 			}
 			return err == nil
 		})

@@ -12,7 +12,14 @@ func (s *script) tempSequence(tx *Tx, temp *Temp, name string) OID {
 	s.t.Helper()
 	d, _ := CreateOptions(nil)
 	oid := temp.AllocateOID()
-	s.must(tx.CreateSequence(NewSequence{OID: oid, Schema: temp.Make(tx), Name: name, Owner: 10, Persistence: Temporary, Definition: d}))
+	s.must(tx.CreateSequence(NewSequence{
+		OID:         oid,
+		Schema:      temp.Make(tx),
+		Name:        name,
+		Owner:       10,
+		Persistence: Temporary,
+		Definition:  d,
+	}))
 	return oid
 }
 
@@ -98,7 +105,8 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 		tx = Begin(s.store.Catalog(), PostgresDatabase, temp)
 		seq, _ := tx.Database().SequenceByOID(oid)
 		was, _ := tx.Private(oid)
-		s.must(tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: 500}, Restarted: true}, Position{}))
+		s.must(tx.AlterSequence(seq,
+			Definition{Params: seq.Params, State: sequence.State{LastValue: 500}, Restarted: true}, Position{}))
 
 		now, _ := tx.Private(oid)
 		if now.Epoch == was.Epoch || now.State.LastValue != 500 {
@@ -133,7 +141,8 @@ func TestTemporaryNamesHideNothing(t *testing.T) {
 	tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
 	s.create(tx, "s")
 	s.tempSequence(tx, temp, "s") // same name in a different schema
-	s.wants(tx.Put(&Table{OID: temp.AllocateOID(), Schema: temp.Schema(), Name: "s"}), sqlstate.DuplicateTable, `relation "s" already exists`)
+	s.wants(tx.Put(&Table{OID: temp.AllocateOID(), Schema: temp.Schema(), Name: "s"}),
+		sqlstate.DuplicateTable, `relation "s" already exists`)
 
 	// Another session changes the catalog in the meantime.
 	s.must(s.put(s.table("t", "a")))
@@ -150,5 +159,6 @@ func TestTemporaryObjectsCanNotBeCommitted(t *testing.T) {
 	s := newScript(t)
 	table := s.table("t")
 	table.OID = FirstTemporaryOID
-	s.wants(errorOf(s.apply(&Commit{Database: PostgresDatabase, Writes: []Write{&Put{Object: table}}})), sqlstate.InternalError, "temporary")
+	s.wants(errorOf(s.apply(&Commit{Database: PostgresDatabase, Writes: []Write{&Put{Object: table}}})),
+		sqlstate.InternalError, "temporary")
 }

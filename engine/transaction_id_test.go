@@ -21,7 +21,8 @@ func TestLastTransaction(t *testing.T) {
 	s.Merge(start, next)
 
 	if start.LastTransaction() != 20 || s.Contents().LastTransaction != 30 {
-		t.Errorf("the copy has %d and the merged store %d, want 20 and 30", start.LastTransaction(), s.LastTransaction())
+		t.Errorf("the copy has %d and the merged store %d, want 20 and 30",
+			start.LastTransaction(), s.LastTransaction())
 	}
 	if scope := KeyScopeOf(c, nil); scope.OnlyKeys() {
 		t.Error("MergeKeys would lose the ID")

@@ -51,7 +51,16 @@ func Begin(c *Catalog, database OID, temp *Temp) *Tx { return NewNumbers().Begin
 // Begin starts a transaction in a database. The last parameter holds the session's temporary objects and may be nil.
 // All transactions of a session must use the same Numbers.
 func (n Numbers) Begin(c *Catalog, database OID, temp *Temp) *Tx {
-	return &Tx{numbers: n, database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
+	return &Tx{
+		numbers:  n,
+		database: database,
+		temp:     temp,
+		base:     c,
+		view:     temp.Over(c),
+		at:       map[Key]int{},
+		private:  map[OID]*PrivatePosition{},
+		attached: map[parent][]int{},
+	}
 }
 
 // Catalog returns the catalog as the transaction sees it. The pointer changes whenever the transaction changes an

@@ -59,7 +59,11 @@ func (t *Tx) LoadRequest(seq *Sequence, key, request string, value int64, unique
 	c, err := t.changeKeys(seq, key, request)
 	if err == nil {
 		c.Unique = c.Unique || unique
-		c.Requests = append(c.Requests, counters.Request{Key: strings.Clone(key), ID: strings.Clone(request), Value: value})
+		c.Requests = append(c.Requests, counters.Request{
+			Key:   strings.Clone(key),
+			ID:    strings.Clone(request),
+			Value: value,
+		})
 	}
 	return err
 }
@@ -78,7 +82,11 @@ func (t *Tx) DeleteKey(seq *Sequence, key string, seen int64) error {
 func (t *Tx) DeleteRequest(seq *Sequence, key, request string, seen int64) error {
 	c, err := t.changeKeys(seq, key, request)
 	if err == nil {
-		c.DeleteRequests = append(c.DeleteRequests, counters.Request{Key: strings.Clone(key), ID: strings.Clone(request), Value: seen})
+		c.DeleteRequests = append(c.DeleteRequests, counters.Request{
+			Key:   strings.Clone(key),
+			ID:    strings.Clone(request),
+			Value: seen,
+		})
 	}
 	return err
 }

@@ -32,7 +32,14 @@ func (s *script) create(tx *Tx, name string) OID {
 	}
 
 	s.oid++
-	err = tx.CreateSequence(NewSequence{OID: s.oid, Schema: PublicNamespace, Name: name, Owner: BootstrapSuperuser, Persistence: Permanent, Definition: d})
+	err = tx.CreateSequence(NewSequence{
+		OID:         s.oid,
+		Schema:      PublicNamespace,
+		Name:        name,
+		Owner:       BootstrapSuperuser,
+		Persistence: Permanent,
+		Definition:  d,
+	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -134,7 +141,8 @@ func TestSavepoint(t *testing.T) {
 		p, _ = tx.Private(a)
 		p.State.LastValue = 9 // simulates nextval, which is not rolled back
 
-		err := tx.AlterSequence(find(tx, "a"), Definition{Params: find(tx, "a").Params, State: sequence.State{LastValue: 1}, Restarted: true}, Position{})
+		err := tx.AlterSequence(find(tx, "a"),
+			Definition{Params: find(tx, "a").Params, State: sequence.State{LastValue: 1}, Restarted: true}, Position{})
 		if err != nil {
 			t.Fatal(err) // unlike nextval, the ALTER is rolled back below
 		}
@@ -188,7 +196,8 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 func TestLostRaces(t *testing.T) {
 	alter := func(s *script, tx *Tx, oid OID) {
 		seq, _ := tx.Database().SequenceByOID(oid)
-		err := tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: 50}, Restarted: true}, s.position(oid))
+		err := tx.AlterSequence(seq,
+			Definition{Params: seq.Params, State: sequence.State{LastValue: 50}, Restarted: true}, s.position(oid))
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -229,7 +238,11 @@ func TestLostRaces(t *testing.T) {
 			next.Name = "z"
 			_ = tx.Put(&next)
 		}, func(s *script, oid OID) {
-			s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, Count: 1}}})
+			s.apply(&Reserve{Items: []ReserveItem{{
+				ID:    SequenceID{PostgresDatabase, oid},
+				Epoch: s.position(oid).Epoch,
+				Count: 1,
+			}}})
 		}, "00000"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -293,7 +306,11 @@ func TestMoves(t *testing.T) {
 
 	nobody := func(*script, OID) {}
 	others := func(s *script, oid OID) {
-		s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, Count: 5}}})
+		s.apply(&Reserve{Items: []ReserveItem{{
+			ID:    SequenceID{PostgresDatabase, oid},
+			Epoch: s.position(oid).Epoch,
+			Count: 5,
+		}}})
 	}
 	for _, c := range []struct {
 		name  string
@@ -312,7 +329,8 @@ func TestMoves(t *testing.T) {
 		{"RESTART", restarts, others, sequence.State{LastValue: 3}},
 		{"RESTART, draws, another ALTER", restartsAndDraws, others, called(3)},
 		{"the new bounds exclude what others drew",
-			func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, Option{Kind: OptionMaxValue, Value: "12"}) }, others, sequence.State{}},
+			func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, Option{Kind: OptionMaxValue, Value: "12"}) },
+			others, sequence.State{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newScript(t)
@@ -346,13 +364,22 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 	id := SequenceID{PostgresDatabase, oid}
 	epoch := s.position(oid).Epoch
 
-	r := s.apply(&Reserve{Items: []ReserveItem{{ID: id, Epoch: epoch, Count: 33}, {ID: id, Epoch: epoch + 1, Count: 1}, {ID: SequenceID{PostgresDatabase, 1}, Epoch: 1, Count: 1}}})
-	if r.Effects[0].Kind != EffectReserved || r.Effects[0].Block.Last != 33 || r.Effects[1].Kind != EffectRejected || r.Effects[2].Kind != EffectRejected {
+	r := s.apply(&Reserve{Items: []ReserveItem{
+		{ID: id, Epoch: epoch, Count: 33},
+		{ID: id, Epoch: epoch + 1, Count: 1},
+		{ID: SequenceID{PostgresDatabase, 1}, Epoch: 1, Count: 1},
+	}})
+	if r.Effects[0].Kind != EffectReserved || r.Effects[0].Block.Last != 33 ||
+		r.Effects[1].Kind != EffectRejected || r.Effects[2].Kind != EffectRejected {
 		t.Errorf("%+v", r.Effects)
 	}
 
 	s.apply(&SetVal{ID: id, State: sequence.State{LastValue: 100}})
-	r = s.apply(&Release{Items: []ReleaseItem{{ID: id, Epoch: epoch, State: sequence.State{LastValue: 3, IsCalled: true}}}})
+	r = s.apply(&Release{Items: []ReleaseItem{{
+		ID:    id,
+		Epoch: epoch,
+		State: sequence.State{LastValue: 3, IsCalled: true},
+	}}})
 	if r.Effects[0].Kind != EffectRejected || s.position(oid).State.LastValue != 100 {
 		t.Errorf("a release from before the setval was applied, want it rejected: %+v", s.position(oid))
 	}
@@ -390,7 +417,11 @@ func TestSnapshotIsImmutable(t *testing.T) {
 		case 1, 2:
 			if len(oids) > 0 {
 				oid := oids[r.Intn(len(oids))]
-				s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, Count: 10}}})
+				s.apply(&Reserve{Items: []ReserveItem{{
+					ID:    SequenceID{PostgresDatabase, oid},
+					Epoch: s.position(oid).Epoch,
+					Count: 10,
+				}}})
 			}
 		case 3:
 			if i%20 == 3 {

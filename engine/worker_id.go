@@ -39,7 +39,8 @@ const MaxLeases = 10_000
 
 // ErrTooManyLeases returns the error for a role that would exceed MaxLeases.
 func ErrTooManyLeases(role string) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "role \"%s\" cannot lease more than %d worker IDs in one database", role, MaxLeases).
+	return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
+		"role \"%s\" cannot lease more than %d worker IDs in one database", role, MaxLeases).
 		WithDetail("The limit includes revoked and expired leases whose numbers are still reserved.").
 		WithHint("Call seqd.release for the leases in seqd.leases() that are no longer needed, or wait until they expire. " +
 			"A superuser can remove the leases in seqd.ended_leases() with seqd.free.")
@@ -166,7 +167,8 @@ func (l *SecurityLabel) Internal() bool {
 // Bookkeeping reports whether k is the key of a worker ID or of allocation audit data. seqd writes these objects
 // itself, and they never affect what the names in a SQL statement resolve to.
 func (k Key) Bookkeeping() bool {
-	return k.Class == ClassSecurityLabel && (Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, auditProvider))
+	return k.Class == ClassSecurityLabel &&
+		(Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, auditProvider))
 }
 
 // WorkerIDs yields the worker IDs of all pools, including the LastToken record. Each is yielded with the Version of

@@ -140,7 +140,8 @@ func keepsIndexKeys(was, is Object) bool {
 		return false
 	}
 	now, ok := is.(*Sequence)
-	return ok && now.Schema == old.Schema && now.Name == old.Name && now.OwnedBy == old.OwnedBy && now.size() <= maxObjectSize
+	return ok && now.Schema == old.Schema && now.Name == old.Name && now.OwnedBy == old.OwnedBy &&
+		now.size() <= maxObjectSize
 }
 
 // checkInsert rejects an object if its name is already in use, its schema or database no longer exists, or it is
@@ -192,7 +193,8 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 	case taken:
 		return ErrExists(o.Key().Class, name)
 	case o.size() > maxObjectSize:
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the definition of an object is too large: %d bytes, the limit is %d", o.size(), maxObjectSize).
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"the definition of an object is too large: %d bytes, the limit is %d", o.size(), maxObjectSize).
 			WithHint("Shorten the definition, or keep long text in a table.")
 	}
 
@@ -222,7 +224,8 @@ func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error
 // used reports whether anything still refers to a dropped object. The arguments are the dropped object's key and
 // its last version.
 func (v *draft) used(k Key, was Object) (used bool) {
-	if (k.Class == ClassRelation || k.Class == ClassType || k.Class == ClassFunction || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
+	if (k.Class == ClassRelation || k.Class == ClassType || k.Class == ClassFunction || k == extensionKey(k.OID)) &&
+		v.d.viewed.any(k.OID) {
 		return true
 	}
 	if (k.Class == ClassSchema || inSchema(was) || k == extensionKey(k.OID)) && len(v.d.FunctionsUsing(k.OID)) > 0 {
@@ -305,7 +308,8 @@ func (c *Catalog) ErrCircularMembership(role, member OID) *sqlstate.Error {
 		return r.Name
 	}
 
-	return sqlstate.Errorf(sqlstate.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"", name(role), name(member))
+	return sqlstate.Errorf(sqlstate.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"",
+		name(role), name(member))
 }
 
 func (v *draft) refsExist(o Object) bool {

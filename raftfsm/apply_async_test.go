@@ -40,7 +40,10 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 			add(to, 2, codec.Entry{Format: 3})
 			continue
 		}
-		add(to, 1, codec.Entry{Format: engine.ChecksFormat, Archive: &attachment.Note{Kind: attachment.NoteBegin, Mark: "m"}})
+		add(to, 1, codec.Entry{
+			Format:  engine.ChecksFormat,
+			Archive: &attachment.Note{Kind: attachment.NoteBegin, Mark: "m"},
+		})
 		add(to, 2, codec.Entry{Archive: &attachment.Note{Kind: attachment.NoteAttach}})
 	}
 
@@ -122,7 +125,8 @@ func TestChunksAreOneTransaction(t *testing.T) {
 				t.Fatalf("applied %d", f.Applied())
 			}
 			if !bytes.Equal(persist(t, capture(t, f)), want) {
-				t.Fatalf("seed %d: the snapshot after %d entries and the rest of the log produce a different state", seed, i)
+				t.Fatalf("seed %d: the snapshot after %d entries and the rest of the log produce a different state",
+					seed, i)
 			}
 		}
 	}
@@ -193,7 +197,10 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	change.Writes = append(change.Writes, &engine.DropSequence{OID: first + n - 1, Expect: made})
 	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(term, 1), Writes: change.Writes[:150]}})
 
-	r := apply(codec.Entry{Join: codec.ChunkID(term, 1), Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]}})
+	r := apply(codec.Entry{
+		Join:    codec.ChunkID(term, 1),
+		Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]},
+	})
 	if r.Async == nil {
 		t.Fatal("the large transaction was not applied in the background")
 	}
@@ -246,7 +253,11 @@ func begin(f func() Response) <-chan Response {
 // TestMissingChunk checks that a transaction has no effect if a late chunk of another one has displaced its first.
 func TestMissingChunk(t *testing.T) {
 	schema := func(n engine.OID) []engine.Write {
-		return []engine.Write{&engine.Put{Object: &engine.Schema{OID: engine.FirstNormalObjectID + n, Name: fmt.Sprint("s", n), Owner: engine.BootstrapSuperuser}}}
+		return []engine.Write{&engine.Put{Object: &engine.Schema{
+			OID:   engine.FirstNormalObjectID + n,
+			Name:  fmt.Sprint("s", n),
+			Owner: engine.BootstrapSuperuser,
+		}}}
 	}
 
 	late := codec.ChunkID(1, 1)
@@ -269,7 +280,11 @@ func TestMissingChunk(t *testing.T) {
 			apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Writes: schema(engine.OID(i))}})
 		}
 
-		r := apply(codec.Entry{Join: own, Chunks: 2, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: schema(9)}})
+		r := apply(codec.Entry{
+			Join:    own,
+			Chunks:  2,
+			Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: schema(9)},
+		})
 		f.WaitAsync()
 		if complete := chunks[0] == late; r.Discarded == complete || (f.Catalog() != before) != complete {
 			t.Errorf("chunks %v: got %+v, and the catalog has changed: %t", chunks, r, f.Catalog() != before)
@@ -301,7 +316,11 @@ func queueLarge(t *testing.T, f *FSM, request codec.Request) (apply func(codec.E
 	}
 
 	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(1, 1), Writes: writes[1:]}})
-	apply(codec.Entry{Join: codec.ChunkID(1, 1), Request: request, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: writes[:1]}})
+	apply(codec.Entry{
+		Join:    codec.ChunkID(1, 1),
+		Request: request,
+		Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: writes[:1]},
+	})
 	<-observer.large
 	return apply, func() { close(observer.goOn) }
 }
@@ -314,7 +333,10 @@ func TestRetryDoesNotBlockTheLog(t *testing.T) {
 		small := codec.Request{Gateway: 1, Counter: 2}
 		apply, finish := queueLarge(t, New("c"), large)
 
-		setval := codec.Entry{Request: small, Command: &engine.SetVal{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 30000}}}
+		setval := codec.Entry{
+			Request: small,
+			Command: &engine.SetVal{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 30000}},
+		}
 		first := apply(setval)
 		again := apply(setval)
 		if !again.Repeated || again.Result.Err != first.Result.Err {

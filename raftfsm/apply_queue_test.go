@@ -22,15 +22,25 @@ func (b *blocked) Applied(uint64, uint64, engine.Command, engine.Result) { <-b.r
 // TestQueueIsBounded verifies that Apply stops accepting commands while the background queue is full.
 func TestQueueIsBounded(t *testing.T) {
 	const size = 4 << 20
-	writes := []engine.Write{&engine.Put{Object: &engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: strings.Repeat("x", size)}}}
+	writes := []engine.Write{&engine.Put{Object: &engine.Comment{
+		Class: engine.ClassSchema,
+		OID:   engine.PublicNamespace,
+		Text:  strings.Repeat("x", size),
+	}}}
 	chunked := func(n uint64) []codec.Entry {
 		id := codec.ChunkID(1, n)
-		return []codec.Entry{{Chunk: &codec.Chunk{ID: id, Writes: writes}}, {Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase}}}
+		return []codec.Entry{
+			{Chunk: &codec.Chunk{ID: id, Writes: writes}},
+			{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase}},
+		}
 	}
 
 	var commits []codec.Entry
 	for range maxQueuedBytes/size + 2 {
-		commits = append(commits, codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: writes}})
+		commits = append(commits, codec.Entry{Command: &engine.Commit{
+			Database: engine.PostgresDatabase,
+			Writes:   writes,
+		}})
 	}
 
 	for name, x := range map[string]struct {

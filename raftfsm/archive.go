@@ -38,7 +38,8 @@ func (f *FSM) publishArchived() {
 	if f.state.KnownFormat() < engine.ChecksFormat {
 		r.Unlisted = math.MaxUint64
 	}
-	if old == nil || r.Unlisted != old.Unlisted || len(r.List) != len(old.List) || (len(r.List) > 0 && r.List[0].Index != old.List[0].Index) {
+	if old == nil || r.Unlisted != old.Unlisted || len(r.List) != len(old.List) ||
+		(len(r.List) > 0 && r.List[0].Index != old.List[0].Index) {
 		f.redefinitions.Store(new(r))
 	}
 }

@@ -22,7 +22,9 @@ const (
 
 // putMember adds, updates or removes the record of a cluster member.
 func putMember(c *codec.Cluster, m *codec.PutMember) {
-	i, found := slices.BinarySearchFunc(c.Members, m.ID, func(x codec.Member, id string) int { return cmp.Compare(x.ID, id) })
+	i, found := slices.BinarySearchFunc(c.Members, m.ID, func(x codec.Member, id string) int {
+		return cmp.Compare(x.ID, id)
+	})
 	list := slices.Clone(c.Members) // a snapshot may share the old slice
 	switch {
 	case m.Gone && found:
@@ -115,7 +117,9 @@ func gateway(c *codec.Cluster, id uint64) *codec.Gateway {
 }
 
 func findGateway(c *codec.Cluster, id uint64) (int, bool) {
-	return slices.BinarySearchFunc(c.Gateways, id, func(g codec.Gateway, id uint64) int { return cmp.Compare(g.ID, id) })
+	return slices.BinarySearchFunc(c.Gateways, id, func(g codec.Gateway, id uint64) int {
+		return cmp.Compare(g.ID, id)
+	})
 }
 
 func addGateway(c *codec.Cluster, id uint64) *codec.Gateway {
@@ -135,7 +139,9 @@ func addGateway(c *codec.Cluster, id uint64) *codec.Gateway {
 }
 
 func outcome(g *codec.Gateway, counter uint64) (int, bool) {
-	return slices.BinarySearchFunc(g.Results, counter, func(o codec.Outcome, n uint64) int { return cmp.Compare(o.Counter, n) })
+	return slices.BinarySearchFunc(g.Results, counter, func(o codec.Outcome, n uint64) int {
+		return cmp.Compare(o.Counter, n)
+	})
 }
 
 // forkCluster returns a copy of c that later commands do not affect.
@@ -159,7 +165,8 @@ func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result
 
 	for i := range r.Effects {
 		e := &r.Effects[i]
-		if e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) && catalog.Offline(e.ID) == 0 {
+		if e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest &&
+			!catalog.TimeOrdered(e.ID) && catalog.Offline(e.ID) == 0 {
 			c.Largest = e.Block.Count()
 		}
 	}

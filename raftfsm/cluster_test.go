@@ -46,7 +46,10 @@ func (s *script) apply(e codec.Entry) Response {
 
 func (s *script) setval(id codec.Request, v int64) Response {
 	s.t.Helper()
-	return s.apply(codec.Entry{Request: id, Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: v, IsCalled: true}}})
+	return s.apply(codec.Entry{
+		Request: id,
+		Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: v, IsCalled: true}},
+	})
 }
 
 func (s *script) at(want int64) {
@@ -77,7 +80,8 @@ func TestRepeatedRequests(t *testing.T) {
 	s.at(20)
 
 	if !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] || len(r.indexes) != 2 {
-		t.Errorf("the retry returned %+v, want the first result %+v; the observer saw entries %v", again, first, r.indexes)
+		t.Errorf("the retry returned %+v, want the first result %+v; the observer saw entries %v",
+			again, first, r.indexes)
 	}
 
 	s.setval(codec.Request{Gateway: 8, Counter: 1}, 30) // same counter, different gateway
@@ -102,7 +106,8 @@ func TestRepeatedRequests(t *testing.T) {
 
 	again = s.setval(codec.Request{Gateway: 9, Counter: 4}, -5)
 	if again.Result.Err == nil || again.Result.Err.Message != refused.Result.Err.Message {
-		t.Errorf("the retry of a rejected request returned %+v, want the first result %+v", again.Result, refused.Result)
+		t.Errorf("the retry of a rejected request returned %+v, want the first result %+v",
+			again.Result, refused.Result)
 	}
 
 	for range 2 {
@@ -111,7 +116,11 @@ func TestRepeatedRequests(t *testing.T) {
 		}
 	}
 
-	discarded := s.apply(codec.Entry{Term: 2, Request: codec.Request{Gateway: 9, Counter: 6}, Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 60}}})
+	discarded := s.apply(codec.Entry{
+		Term:    2,
+		Request: codec.Request{Gateway: 9, Counter: 6},
+		Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 60}},
+	})
 	if !discarded.Discarded || s.setval(codec.Request{Gateway: 9, Counter: 6}, 70).Repeated {
 		t.Error("a discarded request counts as executed")
 	}

@@ -33,7 +33,9 @@ func TestFormat(t *testing.T) {
 	reserve := func(index, count uint64) {
 		t.Helper()
 		_, pos, _ := f.Sequence(id)
-		r := apply(t, f, index, codec.Entry{Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: id, Epoch: pos.Epoch, Count: count}}}})
+		r := apply(t, f, index, codec.Entry{
+			Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: id, Epoch: pos.Epoch, Count: count}}},
+		})
 		if r.Result.Effects[0].Kind != engine.EffectReserved {
 			t.Fatalf("%+v", r)
 		}
@@ -42,7 +44,8 @@ func TestFormat(t *testing.T) {
 	version := func() byte { return persist(t, capture(t, f))[len("seqdsnap")] }
 	reserve(2, 5000)
 	if f.Format() != 1 || f.LargestReservation() != 0 || version() != 2 {
-		t.Errorf("format %d, largest reservation %d, snapshot version %d", f.Format(), f.LargestReservation(), version())
+		t.Errorf("format %d, largest reservation %d, snapshot version %d",
+			f.Format(), f.LargestReservation(), version())
 	}
 
 	apply(t, f, 3, codec.Entry{Format: 2})
@@ -50,7 +53,8 @@ func TestFormat(t *testing.T) {
 	reserve(5, 33)
 
 	if f.Format() != 2 || f.LargestReservation() != 700 || version() != 3 {
-		t.Errorf("format %d, largest reservation %d, snapshot version %d", f.Format(), f.LargestReservation(), version())
+		t.Errorf("format %d, largest reservation %d, snapshot version %d",
+			f.Format(), f.LargestReservation(), version())
 	}
 
 	back := New("c")

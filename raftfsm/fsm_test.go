@@ -74,10 +74,16 @@ func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 		case 1: // Some of these requests are retries of earlier ones.
 			e.Request = codec.Request{Gateway: uint64(i % 3), Counter: uint64(1 + i/14), AckBelow: uint64(i / 28)}
 		case 3:
-			e.Lease = &codec.Lease{Record: lease.Record{Holder: strconv.Itoa(i % 2), Term: e.Term, Millis: uint64(i % 4)}, Asked: uint64(i)}
+			e.Lease = &codec.Lease{
+				Record: lease.Record{Holder: strconv.Itoa(i % 2), Term: e.Term, Millis: uint64(i % 4)},
+				Asked:  uint64(i),
+			}
 		case 5:
 			e.Command = nil
-			e.Member = &codec.PutMember{Member: codec.Member{ID: strconv.Itoa(i % 5), Version: uint64(i)}, Gone: i%4 == 0}
+			e.Member = &codec.PutMember{
+				Member: codec.Member{ID: strconv.Itoa(i % 5), Version: uint64(i)},
+				Gone:   i%4 == 0,
+			}
 		}
 
 		switch {
@@ -239,7 +245,8 @@ func TestEntryFromAnotherTerm(t *testing.T) {
 	f.Observe(r)
 
 	got := f.Apply(&raft.Log{Index: 5, Term: 3, Data: putNew(t, 2)}).(Response)
-	if !got.Discarded || len(got.Result.Effects) != 0 || f.Catalog().NextOID() != engine.FirstNormalObjectID || len(r.indexes) != 0 {
+	if !got.Discarded || len(got.Result.Effects) != 0 || f.Catalog().NextOID() != engine.FirstNormalObjectID ||
+		len(r.indexes) != 0 {
 		t.Errorf("an entry from another term returned %+v, want it discarded with no effect", got)
 	}
 	if f.Applied() != 5 {
@@ -260,14 +267,19 @@ func TestObserverGetsIndexAndTerm(t *testing.T) {
 	r := &recorder{t: t, f: f}
 	f.Observe(r)
 
-	data, err := codec.EncodeEntry(codec.Entry{Term: 3, Command: &engine.Recheck{}, Lease: &codec.Lease{Record: lease.Record{Holder: "a", Term: 3}}})
+	data, err := codec.EncodeEntry(codec.Entry{
+		Term:    3,
+		Command: &engine.Recheck{},
+		Lease:   &codec.Lease{Record: lease.Record{Holder: "a", Term: 3}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	f.Apply(&raft.Log{Index: 6, Term: 3, Data: data})
 	if !reflect.DeepEqual(r.indexes, []uint64{6}) || r.term != 3 || r.leased != [2]uint64{6, 3} {
-		t.Errorf("entry 6 of term 3 was reported as command %v of term %d, and as lease %v", r.indexes, r.term, r.leased)
+		t.Errorf("entry 6 of term 3 was reported as command %v of term %d, and as lease %v",
+			r.indexes, r.term, r.leased)
 	}
 }
 
@@ -288,13 +300,15 @@ func TestRestoreRejects(t *testing.T) {
 	r := &recorder{t: t, f: good}
 	good.Observe(r)
 
-	if err := good.Restore(io.NopCloser(bytes.NewReader(before))); err != nil || r.restored != 1 || good.Applied() != 6 {
+	if err := good.Restore(io.NopCloser(bytes.NewReader(before))); err != nil ||
+		r.restored != 1 || good.Applied() != 6 {
 		t.Errorf("restore: %v", err)
 	}
 
 	foreign := New("other")
 	err := foreign.Restore(io.NopCloser(bytes.NewReader(before)))
-	if err == nil || !strings.Contains(err.Error(), "belongs to cluster mine, not other") || foreign.RestoreError() == nil {
+	if err == nil || !strings.Contains(err.Error(), "belongs to cluster mine, not other") ||
+		foreign.RestoreError() == nil {
 		t.Errorf("Restore of another cluster's snapshot returned %v, want an error that names both clusters", err)
 	}
 	if err := f.Restore(io.NopCloser(strings.NewReader("rubbish"))); err == nil {

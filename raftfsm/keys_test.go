@@ -70,7 +70,12 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 	responses = map[uint64]Response{}
 
 	// A queue that is not empty starts no goroutine.
-	placeholder := &task{command: &engine.Tick{}, done: true, format: engine.ChecksFormat, keys: engine.KeyScopeOf(&engine.Allocate{}, nil)}
+	placeholder := &task{
+		command: &engine.Tick{},
+		done:    true,
+		format:  engine.ChecksFormat,
+		keys:    engine.KeyScopeOf(&engine.Allocate{}, nil),
+	}
 	f.tasks.list = []*task{placeholder}
 	var start *engine.Store
 	var records []codec.OfflineChange
@@ -93,7 +98,8 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 		// No goroutine drains the queue, so drain it whenever Apply would wait for that.
 		e, _ := codec.DecodeEntry(l.Data)
 		removal := e.Member != nil && e.Member.Gone
-		if i%8 == 0 || f.conflictsWithTasks(e.Command) || (e.Chunk != nil && f.tasks.hasChunked()) || removal || f.confirmationConflicts(e.OfflineConfirmed) {
+		if i%8 == 0 || f.conflictsWithTasks(e.Command) || (e.Chunk != nil && f.tasks.hasChunked()) ||
+			removal || f.confirmationConflicts(e.OfflineConfirmed) {
 			drain()
 		}
 		if removal {
@@ -185,7 +191,8 @@ func TestCommitsOvertakeKeys(t *testing.T) {
 
 			pending := snapshots[i].(*snapshot).pending
 			e, _ := codec.DecodeEntry(l.Data)
-			if len(pending) > 0 && pending[len(pending)-1].index < l.Index && reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
+			if len(pending) > 0 && pending[len(pending)-1].index < l.Index &&
+				reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
 				overtaken++
 			} else if i%8 != 0 {
 				continue
@@ -210,13 +217,24 @@ func TestCommitsOvertakeKeys(t *testing.T) {
 func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	k := newKeyed(t)
 	k.apply(codec.Entry{Format: engine.ChecksFormat})
-	k.tasks.list = []*task{{command: &engine.Tick{}, done: true, format: engine.ChecksFormat, keys: engine.KeyScopeOf(&engine.Allocate{}, nil)}}
+	k.tasks.list = []*task{{
+		command: &engine.Tick{},
+		done:    true,
+		format:  engine.ChecksFormat,
+		keys:    engine.KeyScopeOf(&engine.Allocate{}, nil),
+	}}
 	id := codec.ChunkID(1, 1)
-	k.apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}}}})
+	k.apply(codec.Entry{Chunk: &codec.Chunk{
+		ID:   id,
+		Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}},
+	}})
 	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1 << 20}})
 
 	drop := func(oid engine.OID) Response {
-		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.DropSequence{OID: oid, Expect: 1}}}})
+		return k.apply(codec.Entry{Command: &engine.Commit{
+			Database: engine.PostgresDatabase,
+			Writes:   []engine.Write{&engine.DropSequence{OID: oid, Expect: 1}},
+		}})
 	}
 	if r := drop(20001); r.Async != nil || r.Result.Err != nil || k.Applied() != r.Index || k.Visible() != r.Index {
 		t.Errorf("dropping another sequence: %+v, applied %d, visible %d", r, k.Applied(), k.Visible())
@@ -230,7 +248,8 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 
 	loaded := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}
 	other := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20001}
-	if k.AwaitKeys(expired, loaded) == nil || k.AwaitKeys(expired, other) != nil || !k.QueuesCalls(loaded) || k.QueuesCalls(other) {
+	if k.AwaitKeys(expired, loaded) == nil || k.AwaitKeys(expired, other) != nil ||
+		!k.QueuesCalls(loaded) || k.QueuesCalls(other) {
 		t.Error("exactly the readers and callers of the loaded sequence must wait")
 	}
 	if r := drop(20000); r.Async == nil || k.Applied() != r.Index-1 || k.Visible() != r.Index-1 {
@@ -251,7 +270,10 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 
 // The error of a setval is stored for retries, so it must have the name that the sequence has in log order.
 func TestRejectedSetvalFollowsRename(t *testing.T) {
-	for name, options := range map[string]*engine.LabelOptions{"out of bounds": nil, "shuffled": {ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues}}} {
+	for name, options := range map[string]*engine.LabelOptions{
+		"out of bounds": nil,
+		"shuffled":      {ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues}},
+	} {
 		seq := engine.Sequence{
 			OID:         20000,
 			Schema:      engine.PublicNamespace,
@@ -276,7 +298,9 @@ func TestRejectedSetvalFollowsRename(t *testing.T) {
 		f := New("c")
 		f.Apply(logOf(t, 2, create))
 		results, _ := overtake(t, f, []*raft.Log{
-			logOf(t, 3, commit(&engine.PutSequence{Sequence: seq, Expect: 2})), logOf(t, 4, codec.Entry{Command: setval})})
+			logOf(t, 3, commit(&engine.PutSequence{Sequence: seq, Expect: 2})),
+			logOf(t, 4, codec.Entry{Command: setval}),
+		})
 		if err := results[4].Result.Err; err == nil || !strings.Contains(err.Message, `"after"`) {
 			t.Errorf("%s: got %v, want an error with the new name", name, err)
 		}
@@ -291,7 +315,10 @@ type keyed struct {
 
 func newKeyed(t *testing.T) keyed {
 	k := keyed{New("c"), t}
-	create := &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}}
+	create := &engine.Commit{
+		Database: engine.PostgresDatabase,
+		Writes:   []engine.Write{&engine.Put{Object: logtest.KeysExtension()}},
+	}
 	for oid := engine.OID(20000); oid <= 20001; oid++ {
 		create.Writes = append(create.Writes, &engine.PutSequence{
 			Position: &sequence.State{LastValue: 1},
@@ -301,7 +328,14 @@ func newKeyed(t *testing.T) keyed {
 				Name:        fmt.Sprint("s", oid),
 				Owner:       engine.BootstrapSuperuser,
 				Persistence: engine.Permanent,
-				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1},
+				Params: sequence.Params{
+					Type:      sequence.BigInt,
+					Start:     1,
+					Increment: 1,
+					Min:       1,
+					Max:       1 << 62,
+					Cache:     1,
+				},
 			},
 		})
 	}
@@ -319,8 +353,11 @@ func (k keyed) allocate(oid engine.OID, counter uint64) Response {
 	return k.apply(codec.Entry{
 		Request: codec.Request{Gateway: 1, Counter: counter},
 		Command: &engine.Allocate{
-			Room:  1 << 20,
-			Calls: []engine.KeyCall{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}, Keys: []string{"k"}}},
+			Room: 1 << 20,
+			Calls: []engine.KeyCall{{
+				ID:   engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid},
+				Keys: []string{"k"},
+			}},
 		},
 	})
 }
@@ -349,13 +386,17 @@ func TestLoadingKeysBlocksNoEntry(t *testing.T) {
 	observer := &stalled{resume: make(chan struct{})}
 	k.Observe(observer)
 	id := codec.ChunkID(1, 1)
-	k.apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}}}})
+	k.apply(codec.Entry{Chunk: &codec.Chunk{
+		ID:   id,
+		Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}},
+	}})
 	k.expect(k.allocate(20000, 1), 1) // a chunk has no effect before its commit
 	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1}})
 	k.expect(k.allocate(20001, 2), 1)
 
 	if k.Applied() >= k.LastIndex() || k.Latest() != k.LastIndex() {
-		t.Errorf("entry %d is acknowledged, but the applied index is %d and the latest %d", k.LastIndex(), k.Applied(), k.Latest())
+		t.Errorf("entry %d is acknowledged, but the applied index is %d and the latest %d",
+			k.LastIndex(), k.Applied(), k.Latest())
 	}
 
 	queued := k.allocate(20000, 3)
@@ -363,7 +404,11 @@ func TestLoadingKeysBlocksNoEntry(t *testing.T) {
 		t.Fatal("an allocation overtook the commit that loads its key")
 	}
 
-	reserve := &engine.Reserve{Items: []engine.ReserveItem{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, Epoch: 1, Count: 5}}}
+	reserve := &engine.Reserve{Items: []engine.ReserveItem{{
+		ID:    engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000},
+		Epoch: 1,
+		Count: 5,
+	}}}
 	if r := k.apply(codec.Entry{Command: reserve}); r.Result.Effects[0].Kind != engine.EffectReserved {
 		t.Errorf("the reservation returned %+v", r)
 	}
@@ -393,7 +438,11 @@ func TestKeyWithManyRequestsIsDeletedInTheBackground(t *testing.T) {
 	}
 
 	commit := func(c engine.ChangeKeys) Response {
-		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Keys: []engine.ChangeKeys{c}, KeyRoom: 1 << 30}})
+		return k.apply(codec.Entry{Command: &engine.Commit{
+			Database: engine.PostgresDatabase,
+			Keys:     []engine.ChangeKeys{c},
+			KeyRoom:  1 << 30,
+		}})
 	}
 
 	load.Load = []engine.KeyValue{{Key: "k", Value: 1}, {Key: "small", Value: 1}}

@@ -72,27 +72,39 @@ func TestCommandsThatInvalidateOfflineSequences(t *testing.T) {
 		seconds uint32
 		listed  int
 	}{
-		"increase":                   {func(s *script) engine.Command { return s.label(60) }, 30, 1},
-		"removal":                    {func(s *script) engine.Command { return s.label(0) }, 30, 0},
-		"reduction within the epoch": {define(func(seq *engine.Sequence) { seq.Options = &engine.LabelOptions{Offline: 2} }), 30, 1},
-		"rename":                     {define(func(seq *engine.Sequence) { seq.Name = "other" }), 30, 1},
-		"owner":                      {define(func(seq *engine.Sequence) { seq.Owner = engine.PgReadAllData }), 0, 1},
-		"skip":                       {func(*script) engine.Command { return &engine.SkipAll{Steps: 1} }, 30, 1},
-		"failed setval":              {func(*script) engine.Command { return &engine.SetVal{ID: seqID} }, 0, 1},
+		"increase": {func(s *script) engine.Command { return s.label(60) }, 30, 1},
+		"removal":  {func(s *script) engine.Command { return s.label(0) }, 30, 0},
+		"reduction within the epoch": {define(func(seq *engine.Sequence) {
+			seq.Options = &engine.LabelOptions{Offline: 2}
+		}), 30, 1},
+		"rename":        {define(func(seq *engine.Sequence) { seq.Name = "other" }), 30, 1},
+		"owner":         {define(func(seq *engine.Sequence) { seq.Owner = engine.PgReadAllData }), 0, 1},
+		"skip":          {func(*script) engine.Command { return &engine.SkipAll{Steps: 1} }, 30, 1},
+		"failed setval": {func(*script) engine.Command { return &engine.SetVal{ID: seqID} }, 0, 1},
 		"schema": {func(s *script) engine.Command {
 			c := s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Schema = 20000 })
-			c.Writes = append(c.Writes, &engine.Put{Object: &engine.Schema{OID: 20000, Name: "n", Owner: engine.BootstrapSuperuser}})
+			c.Writes = append(c.Writes, &engine.Put{Object: &engine.Schema{
+				OID:   20000,
+				Name:  "n",
+				Owner: engine.BootstrapSuperuser,
+			}})
 			return c
 		}, 30, 1},
 		"drop": {func(s *script) engine.Command {
-			return &engine.Commit{Database: seqID.Database, Writes: []engine.Write{&engine.DropSequence{OID: seqID.Sequence, Expect: s.index}}}
+			return &engine.Commit{
+				Database: seqID.Database,
+				Writes:   []engine.Write{&engine.DropSequence{OID: seqID.Sequence, Expect: s.index}},
+			}
 		}, 30, 0},
 		"release": {func(s *script) engine.Command {
 			_, pos, _ := s.f.Sequence(seqID)
 			return &engine.Release{Items: []engine.ReleaseItem{{ID: seqID, Epoch: pos.Epoch, State: pos.State}}}
 		}, 0, 1},
 		"create database": {func(*script) engine.Command {
-			return &engine.CreateDatabase{Database: engine.DatabaseInfo{OID: 20000, Name: "d", Owner: engine.BootstrapSuperuser}, Template: seqID.Database}
+			return &engine.CreateDatabase{
+				Database: engine.DatabaseInfo{OID: 20000, Name: "d", Owner: engine.BootstrapSuperuser},
+				Template: seqID.Database,
+			}
 		}, 0, 2},
 		"drop database": {func(s *script) engine.Command {
 			db, _ := s.f.Catalog().DatabaseByOID(seqID.Database)
@@ -129,13 +141,17 @@ func TestSetvalFollowsReuseOfName(t *testing.T) {
 	s := newOfflineScript(t)
 	s.apply(codec.Entry{Format: engine.SuspensionFormat})
 	old, _, _ := s.f.Sequence(seqID)
-	s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = "other" })}), 30)
+	s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = "other" })}),
+		30)
 	s.waits(s.apply(codec.Entry{Command: s.label(60)}), 30)
 	namesake := &engine.PutSequence{Sequence: *old, Position: &sequence.State{LastValue: 1}}
 	namesake.Sequence.OID = 20000
 
 	responses, _ := overtake(t, s.f, []*raft.Log{
-		logOf(t, s.index+1, codec.Entry{Command: &engine.Commit{Database: seqID.Database, Writes: []engine.Write{namesake}}}),
+		logOf(t, s.index+1, codec.Entry{Command: &engine.Commit{
+			Database: seqID.Database,
+			Writes:   []engine.Write{namesake},
+		}}),
 		logOf(t, s.index+2, codec.Entry{Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 5}}}),
 	})
 
@@ -170,7 +186,8 @@ func TestReusedNameWaits(t *testing.T) {
 	}
 
 	rename := func(s *script, name string) {
-		s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = name })}), 30)
+		s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = name })}),
+			30)
 	}
 	for name, c := range map[string]struct {
 		free  func(s *script, old engine.Sequence) (name string)
@@ -178,7 +195,10 @@ func TestReusedNameWaits(t *testing.T) {
 	}{
 		"drop": {func(s *script, old engine.Sequence) string {
 			drop := &engine.DropSequence{OID: old.OID, Expect: old.Version}
-			s.waits(s.apply(codec.Entry{Command: &engine.Commit{Database: seqID.Database, Writes: []engine.Write{drop}}}), 30)
+			s.waits(s.apply(codec.Entry{Command: &engine.Commit{
+				Database: seqID.Database,
+				Writes:   []engine.Write{drop},
+			}}), 30)
 			return old.Name
 		}, create},
 		"first of two renames": {func(s *script, old engine.Sequence) string {
@@ -196,7 +216,11 @@ func TestReusedNameWaits(t *testing.T) {
 			s.waits(s.apply(codec.Entry{Command: &engine.DropDatabase{OID: db.OID, Expect: db.Version}}), 30)
 			return db.Name
 		}, func(_ engine.Sequence, name string) engine.Command {
-			info := engine.DatabaseInfo{OID: 30000 + engine.OID(len(name)), Name: name, Owner: engine.BootstrapSuperuser}
+			info := engine.DatabaseInfo{
+				OID:   30000 + engine.OID(len(name)),
+				Name:  name,
+				Owner: engine.BootstrapSuperuser,
+			}
 			return &engine.CreateDatabase{Database: info, Template: engine.Template1Database}
 		}},
 	} {
@@ -275,7 +299,9 @@ func TestOfflineCachesRaiseOnlyTheirOwnSkip(t *testing.T) {
 	s := newOfflineScript(t)
 	s.apply(codec.Entry{Command: s.alter(engine.MoveNone, func(seq *engine.Sequence) { seq.Params.Max = 1 << 30 })})
 
-	r := s.apply(codec.Entry{Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: seqID, Epoch: s.index, Count: 1000}}}})
+	r := s.apply(codec.Entry{
+		Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: seqID, Epoch: s.index, Count: 1000}}},
+	})
 	if r.Result.Effects[0].Kind != engine.EffectReserved || s.f.LargestReservation() != 0 {
 		t.Errorf("%+v, largest reservation %d", r, s.f.LargestReservation())
 	}
@@ -300,14 +326,19 @@ func TestConfirmationWaitsForQueuedChange(t *testing.T) {
 	} {
 		s := newOfflineScript(t)
 		reduced := s.apply(codec.Entry{Command: s.label(2)}).Index
-		overtake(t, s.f, []*raft.Log{logOf(t, 20, codec.Entry{Command: command(s)}), logOf(t, 21, codec.Entry{OfflineConfirmed: []uint64{reduced}})})
+		overtake(t, s.f, []*raft.Log{
+			logOf(t, 20, codec.Entry{Command: command(s)}),
+			logOf(t, 21, codec.Entry{OfflineConfirmed: []uint64{reduced}}),
+		})
 		s.unconfirmed(20, codec.OfflineChange{Index: 20, ID: seqID, Seconds: 30})
 	}
 }
 
 // offlineLogs returns a random log with offline sequences, confirmations and removed members, in which about half of
 // the commits have a chunk. It also returns the state machine that has applied the log without chunks, and its waits.
-func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder *FSM, waits map[uint64]codec.OfflineWait) {
+func offlineLogs(
+	t *testing.T, seed uint64, n int,
+) (chunked []*raft.Log, inOrder *FSM, waits map[uint64]codec.OfflineWait) {
 	g := logtest.New(seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	g.Objects = true
@@ -377,7 +408,8 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 
 		want := persist(t, capture(t, inOrder))
 		same := func(f *FSM) bool {
-			return bytes.Equal(persist(t, capture(t, f)), want) && reflect.DeepEqual(f.offline.Load(), inOrder.offline.Load())
+			return bytes.Equal(persist(t, capture(t, f)), want) &&
+				reflect.DeepEqual(f.offline.Load(), inOrder.offline.Load())
 		}
 		if !same(reordered) {
 			t.Fatalf("seed %d: background apply leads to a different state", seed)
@@ -393,14 +425,16 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 				f := New("c")
 				err := f.Restore(io.NopCloser(bytes.NewReader(b)))
 				if err != nil || !reflect.DeepEqual(f.Offline(), c.Offline) {
-					t.Fatalf("seed %d: the snapshot of entry %d has %+v, want %+v (%v)", seed, l.Index, f.Offline(), c.Offline, err)
+					t.Fatalf("seed %d: the snapshot of entry %d has %+v, want %+v (%v)",
+						seed, l.Index, f.Offline(), c.Offline, err)
 				}
 
 				if i%60 == 0 {
 					replay(f, logs[i+1:])
 					f.WaitAsync()
 					if !same(f) {
-						t.Fatalf("seed %d: the snapshot of entry %d and the rest of the log lead to a different state", seed, l.Index)
+						t.Fatalf("seed %d: the snapshot of entry %d and the rest of the log lead to a different state",
+							seed, l.Index)
 					}
 				}
 			}

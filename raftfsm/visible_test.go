@@ -16,7 +16,8 @@ func TestChangesCatalog(t *testing.T) {
 		{"only rows", nil, false},
 		{"CREATE SEQUENCE", []engine.Write{&engine.PutSequence{}}, true},
 		{"DROP SCHEMA", []engine.Write{&engine.Drop{Key: engine.Key{Class: engine.ClassSchema}}}, true},
-		{"CREATE EXTENSION", []engine.Write{&engine.Put{Object: &engine.SecurityLabel{Class: engine.ClassExtension}}}, true},
+		{"CREATE EXTENSION",
+			[]engine.Write{&engine.Put{Object: &engine.SecurityLabel{Class: engine.ClassExtension}}}, true},
 		{"worker IDs", []engine.Write{&engine.Put{Object: worker}, &engine.Drop{Key: worker.Key()}}, false},
 	} {
 		if got := ChangesCatalog(&engine.Commit{Writes: tt.writes}); got != tt.want {

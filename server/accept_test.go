@@ -35,7 +35,10 @@ func TestAcceptErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s := startOn(t, Config{}, &script{ln, []error{syscall.EMFILE, syscall.EPROTO, syscall.EHOSTUNREACH, syscall.EPERM, nil, syscall.EBADF}})
+	s := startOn(t, Config{}, &script{
+		ln,
+		[]error{syscall.EMFILE, syscall.EPROTO, syscall.EHOSTUNREACH, syscall.EPERM, nil, syscall.EBADF},
+	})
 	s.login(v30)
 	if err := wait(t, s.served); !errors.Is(err, syscall.EBADF) {
 		t.Errorf("Serve returned %v", err)

@@ -34,7 +34,11 @@ func TestCancelRequestForAnotherNode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r := &running{Server: New(Config{Handler: handlerFunc(nullSession), Logger: slog.New(slog.DiscardHandler)}), t: t, addr: ln.Addr()}
+	r := &running{
+		Server: New(Config{Handler: handlerFunc(nullSession), Logger: slog.New(slog.DiscardHandler)}),
+		t:      t,
+		addr:   ln.Addr(),
+	}
 	defer r.Close()
 
 	cluster := &slowCluster{}

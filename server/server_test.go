@@ -61,7 +61,8 @@ func TestUnixSocket(t *testing.T) {
 	}
 
 	var log bytes.Buffer
-	s := startOn(t, Config{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}, ln)
+	s := startOn(t,
+		Config{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}, ln)
 	s.login(v30)
 
 	if err := s.Shutdown(t.Context()); err != nil { // after Shutdown, nothing else writes to the log
@@ -83,11 +84,12 @@ func TestCancelRequest(t *testing.T) {
 	_, key := s.login(v32)
 	zeros := make([]byte, 32)
 	for name, request := range map[string]*pgproto3.CancelRequest{
-		"a wrong key":                    {ProcessID: key.ProcessID, SecretKey: zeros},
-		"the key's beginning":            {ProcessID: key.ProcessID, SecretKey: key.SecretKey[:4]},
-		"the key and more":               {ProcessID: key.ProcessID, SecretKey: append(slices.Clone(key.SecretKey), 0)},
-		"another's process ID":           {ProcessID: other.ProcessID, SecretKey: key.SecretKey},
-		"an unused process ID":           {ProcessID: max(key.ProcessID, other.ProcessID) + 1, SecretKey: key.SecretKey},
+		"a wrong key":          {ProcessID: key.ProcessID, SecretKey: zeros},
+		"the key's beginning":  {ProcessID: key.ProcessID, SecretKey: key.SecretKey[:4]},
+		"the key and more":     {ProcessID: key.ProcessID, SecretKey: append(slices.Clone(key.SecretKey), 0)},
+		"another's process ID": {ProcessID: other.ProcessID, SecretKey: key.SecretKey},
+		"an unused process ID": {ProcessID: max(key.ProcessID, other.ProcessID) + 1,
+			SecretKey: key.SecretKey},
 		"an empty session's process ID":  {ProcessID: 0, SecretKey: zeros},
 		"a negative process ID's number": {ProcessID: 1 << 31, SecretKey: zeros},
 	} {
@@ -133,7 +135,11 @@ func TestMaxConnections(t *testing.T) {
 
 func TestReservedConnections(t *testing.T) {
 	classes := map[string]Class{"app": Ordinary, "root": Superuser, "console": Internal}
-	s := start(t, Config{MaxConnections: 2, ReservedConnections: 1, Classify: func(c *Client) Class { return classes[c.Startup.User] }})
+	s := start(t, Config{
+		MaxConnections:      2,
+		ReservedConnections: 1,
+		Classify:            func(c *Client) Class { return classes[c.Startup.User] },
+	})
 	as := func(user string) *peer {
 		p := s.dial()
 		p.send(&pgproto3.StartupMessage{ProtocolVersion: v30, Parameters: map[string]string{"user": user}})
@@ -339,7 +345,8 @@ func TestShutdownDrainsFirst(t *testing.T) {
 
 	began := time.Now()
 	if err := s.Shutdown(ctx); err != nil || !session.drained.Load() || time.Since(began) < drainTimeout {
-		t.Errorf("Shutdown returned %v after %v; the session was drained: %v", err, time.Since(began), session.drained.Load())
+		t.Errorf("Shutdown returned %v after %v; the session was drained: %v",
+			err, time.Since(began), session.drained.Load())
 	}
 
 	p.expectFatal("57P01", "terminating connection due to administrator command")

@@ -32,7 +32,8 @@ func TestFormatDN(t *testing.T) {
 		want string
 	}{
 		{pkix.Name{CommonName: "joe"}, "/CN=joe"},
-		{pkix.Name{CommonName: "joe", Organization: []string{"example"}, Country: []string{"DE"}}, "/C=DE/O=example/CN=joe"},
+		{pkix.Name{CommonName: "joe", Organization: []string{"example"}, Country: []string{"DE"}},
+			"/C=DE/O=example/CN=joe"},
 		{pkix.Name{CommonName: strings.Repeat("é", 40)}, "/CN=" + strings.Repeat("é", 29)},
 	} {
 		raw, err := asn1.Marshal(tt.name.ToRDNSequence())

@@ -65,7 +65,9 @@ func TestWaitingSessions(t *testing.T) {
 	wait(t, h.runs)
 
 	for n := 2; n < 10; n++ {
-		eventually(t, "no goroutine of the session", func() bool { return !strings.Contains(goroutines(), "(*connection).serve") })
+		eventually(t, "no goroutine of the session", func() bool {
+			return !strings.Contains(goroutines(), "(*connection).serve")
+		})
 		first.send(&pgproto3.Query{String: "SELECT"})
 		expect[*pgproto3.CommandComplete](first)
 		expect[*pgproto3.ReadyForQuery](first)
@@ -100,7 +102,9 @@ func TestSilentClients(t *testing.T) {
 	}
 
 	eventually(t, "all are accepted", func() bool { return s.Stats().Pending == silent })
-	eventually(t, "no goroutine of theirs", func() bool { return !strings.Contains(goroutines(), "(*connection).open") })
+	eventually(t, "no goroutine of theirs", func() bool {
+		return !strings.Contains(goroutines(), "(*connection).open")
+	})
 }
 
 // When file descriptors run out, a connection whose startup packet has arrived but is still unread must not be

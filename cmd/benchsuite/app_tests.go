@@ -23,9 +23,12 @@ type appTest struct {
 var appTests = []appTest{
 	{"TestsMigrate", "migrate 60 tables", testapp.Options{}, (*testapp.App).Migrate},
 	{"TestsRollback", "a test that rolls back", testapp.Options{}, (*testapp.App).RollBack},
-	{"TestsRollbackChecks", "a test that rolls back, with CHECK constraints", testapp.Options{Checks: true}, (*testapp.App).RollBack},
-	{"TestsRollbackUnnamed", "a test that rolls back, with unnamed statements", testapp.Options{Protocol: testapp.Unnamed}, (*testapp.App).RollBack},
-	{"TestsRollbackNamed", "a test that rolls back, with named statements", testapp.Options{Protocol: testapp.Named}, (*testapp.App).RollBack},
+	{"TestsRollbackChecks", "a test that rolls back, with CHECK constraints",
+		testapp.Options{Checks: true}, (*testapp.App).RollBack},
+	{"TestsRollbackUnnamed", "a test that rolls back, with unnamed statements",
+		testapp.Options{Protocol: testapp.Unnamed}, (*testapp.App).RollBack},
+	{"TestsRollbackNamed", "a test that rolls back, with named statements",
+		testapp.Options{Protocol: testapp.Named}, (*testapp.App).RollBack},
 	{"TestsTruncate", "a test that truncates", testapp.Options{}, (*testapp.App).Truncate},
 	{"TestsNewDatabase", "a test in a new database", testapp.Options{}, (*testapp.App).InNewDatabase},
 	{"TestsIntrospect", "introspect 10 tables", testapp.Options{}, (*testapp.App).Introspect},
@@ -38,7 +41,10 @@ func (s *suite) appTests() error {
 		return nil
 	}
 
-	pg, err := pgserver.Start(pgserver.Options{TempDir: ramdisk.Dir, Settings: map[string]string{"synchronous_commit": "off", "jit": "off"}})
+	pg, err := pgserver.Start(pgserver.Options{
+		TempDir:  ramdisk.Dir,
+		Settings: map[string]string{"synchronous_commit": "off", "jit": "off"},
+	})
 	if err != nil {
 		return err
 	}

@@ -49,8 +49,10 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 	for i, addr := range r.addrs {
 		name := seqdserver.NodeID(i)
 		p, err := proc.Start(exec.Command(program, "--name", name, "--data-dir", filepath.Join(dir, name),
-			"--listen-client-urls", "http://"+addr, "--advertise-client-urls", "http://"+addr, "--listen-peer-urls", listen[i],
-			"--initial-advertise-peer-urls", advertise[i], "--initial-cluster", strings.Join(members, ",")), syscall.SIGKILL, nil)
+			"--listen-client-urls", "http://"+addr, "--advertise-client-urls", "http://"+addr,
+			"--listen-peer-urls", listen[i],
+			"--initial-advertise-peer-urls", advertise[i], "--initial-cluster", strings.Join(members, ",")),
+			syscall.SIGKILL, nil)
 		if err != nil {
 			r.stop()
 			return nil, err

@@ -48,7 +48,8 @@ func (s *suite) kinds() error {
 		return err
 	}
 
-	err = execute(servers[0].dsn(), `CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
+	err = execute(servers[0].dsn(),
+		`CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
 		CREATE SEQUENCE orders MINVALUE 100000000000 MAXVALUE 999999999999;
 		SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled'`)
 	if err != nil {
@@ -57,7 +58,12 @@ func (s *suite) kinds() error {
 
 	sequences := map[string]string{seqdDisk: "s", before: "s", timeOrdered: "events", shuffled: "orders"}
 	for _, name := range []string{timeOrdered, shuffled} {
-		servers = append(servers, &server{name: name, addr: servers[0].addr, pids: servers[0].pids, unordered: name == shuffled})
+		servers = append(servers, &server{
+			name:      name,
+			addr:      servers[0].addr,
+			pids:      servers[0].pids,
+			unordered: name == shuffled,
+		})
 	}
 
 	for _, l := range []struct {
@@ -191,7 +197,8 @@ func (l *keyLoad) createKeys(v *server) (err error) {
 	keys := fmt.Sprintf("n::text, 1 FROM generate_series(%d, %d) n", firstKey, firstKey+l.existing-1)
 	switch v.name {
 	case seqdDisk, before:
-		err = execute(v.dsn(), "CREATE EXTENSION IF NOT EXISTS seqd_keys; DROP SEQUENCE IF EXISTS keyed; CREATE SEQUENCE keyed")
+		err = execute(v.dsn(),
+			"CREATE EXTENSION IF NOT EXISTS seqd_keys; DROP SEQUENCE IF EXISTS keyed; CREATE SEQUENCE keyed")
 		if err == nil {
 			err = execute(v.dsn(), "INSERT INTO sequence_keys SELECT 'keyed'::regclass, "+keys)
 		}
@@ -279,7 +286,9 @@ func (s *suite) keyArrays() error {
 		}},
 	}
 
-	m, err := s.alternateEvery(s.span, "KeyArrays32", []*server{leader}, func(*server) (client, error) { return load.Open(calls, kindClients) })
+	m, err := s.alternateEvery(s.span, "KeyArrays32", []*server{leader}, func(*server) (client, error) {
+		return load.Open(calls, kindClients)
+	})
 	if err != nil {
 		return err
 	}

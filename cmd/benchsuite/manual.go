@@ -97,10 +97,12 @@ func (s *suite) publishedTable() (string, error) {
 
 		m := s.results[r.bench]
 		if !m.has(r.server, r.units[0]) {
-			return "", fmt.Errorf("cannot update the manual, because %q was not measured; use BENCH=%s", r.label, manualParts)
+			return "", fmt.Errorf("cannot update the manual, because %q was not measured; use BENCH=%s",
+				r.label, manualParts)
 		}
 
-		text += "| " + r.label + " | " + strings.Join(cellsOf(m, []string{r.server, postgres, redisIn(m), etcd}, r.units), " | ") + " |\n"
+		text += "| " + r.label + " | " +
+			strings.Join(cellsOf(m, []string{r.server, postgres, redisIn(m), etcd}, r.units), " | ") + " |\n"
 	}
 
 	return text, nil
@@ -162,7 +164,8 @@ func excerpt(table string) string {
 	machine, _, _ := strings.Cut(table, "\n")
 	text := machine + "\n\n" + publishedHead
 	for line := range strings.Lines(table) {
-		if slices.ContainsFunc(published, func(r publishedRow) bool { return r.headline && strings.HasPrefix(line, "| "+r.label+" |") }) {
+		if slices.ContainsFunc(published,
+			func(r publishedRow) bool { return r.headline && strings.HasPrefix(line, "| "+r.label+" |") }) {
 			text += line
 		}
 	}
@@ -204,7 +207,8 @@ func readTable(file string) (head, table, tail string, err error) {
 	head, rest, _ := strings.Cut(string(text), tableBegin)
 	table, tail, ok := strings.Cut(rest, tableEnd)
 	if !ok {
-		err = fmt.Errorf("%s: cannot find the markers %q and %q", file, strings.TrimSpace(tableBegin), strings.TrimSpace(tableEnd))
+		err = fmt.Errorf("%s: cannot find the markers %q and %q",
+			file, strings.TrimSpace(tableBegin), strings.TrimSpace(tableEnd))
 	}
 
 	return head, table, tail, err

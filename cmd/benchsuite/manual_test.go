@@ -96,7 +96,8 @@ func TestRewrite(t *testing.T) {
 
 	for _, file := range files {
 		head, table, tail, err := readTable(file)
-		if err != nil || head != "a\n" || tail != "b\n" || !strings.Contains(table, "| values/s, pipelined | 7 | – | – | – |\n") {
+		if err != nil || head != "a\n" || tail != "b\n" ||
+			!strings.Contains(table, "| values/s, pipelined | 7 | – | – | – |\n") {
 			t.Errorf("%s: %q %q %q, %v", file, head, table, tail, err)
 		}
 	}

@@ -43,7 +43,9 @@ func (s *suite) manyKeys() error {
 	}
 
 	s.progress("failovers")
-	m, err := s.oncePerRound("KeysFailover", []*server{{name: withKeys}, {name: withoutKeys}}, func(v *server) (map[string]float64, error) {
+	m, err := s.oncePerRound("KeysFailover", []*server{
+		{name: withKeys}, {name: withoutKeys},
+	}, func(v *server) (map[string]float64, error) {
 		return clusters[v.name].failover()
 	})
 	if err != nil {
@@ -52,7 +54,8 @@ func (s *suite) manyKeys() error {
 
 	// The new leader waits for the rest of the old leader's lease. That time varies with the moment of the kill, so
 	// equal clusters have different medians.
-	s.rows = append(s.rows, compared(m, "10M keys: pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys),
+	s.rows = append(s.rows,
+		compared(m, "10M keys: pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys),
 		compared(m, "10M keys: restart of the killed node, s", restartUnit, withKeys, withoutKeys))
 	return checkCounters(clusters[withKeys].node(0), "sequence_keys WHERE key <> '"+probeKey+"'", manyKeys)
 }
@@ -107,8 +110,10 @@ func (s *suite) keyMemory(c keyCluster) error {
 		return err
 	}
 
-	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{rateUnit: rate, perKeyUnit: loaded, restartUnit: restart,
-		perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
+	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{
+		rateUnit: rate, perKeyUnit: loaded, restartUnit: restart,
+		perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took,
+	})
 	others := map[string]float64{}
 	if inRedis > 0 {
 		others[redis] = inRedis
@@ -119,7 +124,12 @@ func (s *suite) keyMemory(c keyCluster) error {
 		row{name: "10M keys: bytes per key, restarted follower", figure: restarted},
 		row{name: "10M keys: keys created per second", figure: rate},
 		row{name: "10M keys: duration of a snapshot, s", figure: took},
-		row{name: "10M keys: slowest plain nextval during a snapshot, ms", figure: pause, toReference: quotient(pause, calm), referenceName: "no snapshot"},
+		row{
+			name:          "10M keys: slowest plain nextval during a snapshot, ms",
+			figure:        pause,
+			toReference:   quotient(pause, calm),
+			referenceName: "no snapshot",
+		},
 		row{name: "10M keys: first restart of a follower, s", figure: restart})
 
 	return nil

@@ -40,7 +40,8 @@ func (s *suite) onMockDisk(name string, run func(dir string) error) (err error) 
 
 // compareLatency adds the rows for the latency of seqd, divided by that of another server.
 func (s *suite) compareLatency(m samples, name, reference string) {
-	s.rows = append(s.rows, compared(m, name+": p50 µs", p50Unit, seqdDisk, reference), compared(m, name+": p99 µs", p99Unit, seqdDisk, reference))
+	s.rows = append(s.rows, compared(m, name+": p50 µs", p50Unit, seqdDisk, reference),
+		compared(m, name+": p99 µs", p99Unit, seqdDisk, reference))
 }
 
 // realistic compares one node with PostgreSQL and Redis.
@@ -214,7 +215,8 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 	for _, clients := range []int{1, 32} {
 		keys := "keys, " + clientCount(clients)
 		s.progress("%s", keys)
-		m, err = s.alternate(fmt.Sprint("ReplicatedKeys", clients), leaders, workload(randomKeysLoad.calls).from(clients))
+		m, err = s.alternate(fmt.Sprint("ReplicatedKeys", clients), leaders,
+			workload(randomKeysLoad.calls).from(clients))
 		if err != nil {
 			return err
 		}
@@ -234,7 +236,8 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 
 	for i, r := range clusters {
 		if at, err := r.leader(); err != nil || r.addrs[at] != leaders[i].addr {
-			return errors.Join(err, fmt.Errorf("the leader of %s has changed, so the results are invalid; repeat the run on a quiet machine", r.name))
+			return errors.Join(err, fmt.Errorf(
+				"the leader of %s has changed, so the results are invalid; repeat the run on a quiet machine", r.name))
 		}
 	}
 
@@ -251,7 +254,11 @@ func (s *suite) changesAtFollower(name string, followers []*server) error {
 
 	for _, call := range []struct{ bench, row, sql string }{
 		{"ReplicatedSetval", "setval at a follower", "SELECT setval('moved', 1)"},
-		{"ReplicatedLease", "lease and release at a follower", "SELECT seqd.release('pool', number, token) FROM seqd.lease('pool', '1 minute')"},
+		{
+			"ReplicatedLease",
+			"lease and release at a follower",
+			"SELECT seqd.release('pool', number, token) FROM seqd.lease('pool', '1 minute')",
+		},
 	} {
 		s.progress("%s", call.row)
 		m, err := s.alternate(call.bench, followers, script(load.Prepared, load.Statement{SQL: call.sql}).from(1))

@@ -82,7 +82,9 @@ func (u *usage) figures(v *server) map[string]float64 {
 
 // inRounds runs a warm-up and then the rounds, and records their results. The function run must put the servers under
 // load for the given time, and add the work of servers[i] to used[i].
-func (s *suite) inRounds(bench string, servers []*server, warmUp, span time.Duration, run func(d time.Duration, used []usage) error) (samples, error) {
+func (s *suite) inRounds(
+	bench string, servers []*server, warmUp, span time.Duration, run func(d time.Duration, used []usage) error,
+) (samples, error) {
 	m := samples{}
 	used := make([]usage, len(servers))
 	total := make([]usage, len(servers))
@@ -208,7 +210,9 @@ func (s *suite) alternateAtRate(bench string, servers []*server, perSecond float
 	})
 	for _, v := range servers {
 		if cores := m.of(v.name, cpuUnit) / 1e6 * perSecond; cores > float64(machine.CPUs)/2 {
-			s.notes = append(s.notes, fmt.Sprintf("In %s, %s needed %.1f of %d CPUs, so its latency includes waits for a CPU.", bench, v.name, cores, machine.CPUs))
+			s.notes = append(s.notes,
+				fmt.Sprintf("In %s, %s needed %.1f of %d CPUs, so its latency includes waits for a CPU.",
+					bench, v.name, cores, machine.CPUs))
 		}
 	}
 
@@ -242,7 +246,9 @@ func (s *suite) sideBySide(bench string, servers []*server, perSecond float64, w
 }
 
 // oncePerRound compares servers with a measurement that cannot be divided into slices, such as a failover.
-func (s *suite) oncePerRound(bench string, servers []*server, measure func(*server) (map[string]float64, error)) (samples, error) {
+func (s *suite) oncePerRound(
+	bench string, servers []*server, measure func(*server) (map[string]float64, error),
+) (samples, error) {
 	m := samples{}
 	for range s.rounds {
 		for _, i := range rand.Perm(len(servers)) {

@@ -56,7 +56,8 @@ func TestResolution(t *testing.T) {
 			var work, elapsed [3]float64
 			for _, turn := range schedule(random, len(names), 500*time.Millisecond, shortSlice) {
 				drift += 0.02 * random.NormFloat64()
-				work[turn.server] += turn.length.Seconds() * speeds[turn.server] * math.Exp(drift+0.05*random.NormFloat64())
+				work[turn.server] += turn.length.Seconds() * speeds[turn.server] *
+					math.Exp(drift+0.05*random.NormFloat64())
 				elapsed[turn.server] += turn.length.Seconds()
 			}
 
@@ -74,7 +75,8 @@ func TestResolution(t *testing.T) {
 	}
 
 	if covered < runs*92/100 || covered > runs*99/100 || resolved < runs*95/100 {
-		t.Errorf("in %d runs, the interval covered equal servers %d times, and resolved 5%% %d times", runs, covered, resolved)
+		t.Errorf("in %d runs, the interval covered equal servers %d times, and resolved 5%% %d times",
+			runs, covered, resolved)
 	}
 }
 
@@ -91,7 +93,8 @@ func TestSchedule(t *testing.T) {
 
 		order := []int{round[0].server, round[1].server, round[2].server}
 		for i, turn := range round {
-			if turn.server != order[i%servers] || turn.length != round[i-i%servers].length || (turn.length-shortSlice).Abs() > shortSlice/4 {
+			if turn.server != order[i%servers] || turn.length != round[i-i%servers].length ||
+				(turn.length-shortSlice).Abs() > shortSlice/4 {
 				t.Fatalf("slice %d is wrong: %v", i, round)
 			}
 			lengths[turn.length] = true
@@ -125,7 +128,8 @@ func TestOverallFigures(t *testing.T) {
 			return d
 		}), nil
 	})
-	if err != nil || len(s.lines) != 4 || m.of(seqdDisk, p50Unit) != 100 || m.of(seqdDisk, p99Unit) != 2000 || m.of(seqdDisk, slowUnit) != 25 {
+	if err != nil || len(s.lines) != 4 || m.of(seqdDisk, p50Unit) != 100 ||
+		m.of(seqdDisk, p99Unit) != 2000 || m.of(seqdDisk, slowUnit) != 25 {
 		t.Errorf("got %v, %v", m, err)
 	}
 }

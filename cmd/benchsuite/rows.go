@@ -34,7 +34,8 @@ var rowLoads = []rowLoad{
 		done: "SELECT CASE count(*) WHEN 1000 THEN sum(generation) END FROM jobs",
 	},
 	{
-		bench: "Gapless32", row: "numbers/s of a gapless counter (UPDATE … RETURNING, INSERT)", tables: "counter, invoices",
+		bench: "Gapless32", row: "numbers/s of a gapless counter (UPDATE … RETURNING, INSERT)",
+		tables: "counter, invoices",
 		setup: `CREATE TABLE counter (id int PRIMARY KEY, n bigint); INSERT INTO counter VALUES (1, 0);
 			CREATE TABLE invoices (n bigint PRIMARY KEY)`,
 		calls: transaction(load.Statement{SQL: "UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n"}, load.Statement{
@@ -82,7 +83,8 @@ func (s *suite) withRowLocks() ([]*server, error) {
 		const probe = "BEGIN; CREATE TABLE probe (i int); INSERT INTO probe VALUES (1); SELECT i FROM probe FOR UPDATE SKIP LOCKED; ROLLBACK"
 		lacks := v.name == before && execute(v.dsn(), probe) != nil
 		if lacks {
-			s.notes = append(s.notes, "The build `before` does not support row locks, so it is omitted from the benchmarks that need them.")
+			s.notes = append(s.notes,
+				"The build `before` does not support row locks, so it is omitted from the benchmarks that need them.")
 		}
 		return lacks
 	}), err
@@ -122,7 +124,8 @@ func (c *rowClient) Run(d time.Duration, total *load.Tally) error {
 
 	done, err := strconv.ParseInt(answer, 10, 64)
 	if err != nil || done <= c.counted || done > c.counted+t.Values {
-		return fmt.Errorf("the tables are inconsistent after %d more transactions: %s returned %d, and then %q", t.Values, c.done, c.counted, answer)
+		return fmt.Errorf("the tables are inconsistent after %d more transactions: %s returned %d, and then %q",
+			t.Values, c.done, c.counted, answer)
 	}
 
 	t.Values = done - c.counted

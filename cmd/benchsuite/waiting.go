@@ -37,7 +37,12 @@ func startNodeIn(parent, name string, args ...string) (*server, error) {
 		return nil, err
 	}
 
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 1, DataDir: dir, Args: args, Binary: binaryOf(name)})
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{
+		Nodes:   1,
+		DataDir: dir,
+		Args:    args,
+		Binary:  binaryOf(name),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -69,14 +74,17 @@ func countEntries(v *server, f func() error) (float64, error) {
 }
 
 // alternateCounting is like alternate. For one of the servers, it also measures the values per log entry.
-func (s *suite) alternateCounting(bench string, servers []*server, counted *server, open opener) (m samples, err error) {
+func (s *suite) alternateCounting(
+	bench string, servers []*server, counted *server, open opener,
+) (m samples, err error) {
 	first := counted.received
 	entries, err := countEntries(counted, func() (err error) {
 		m, err = s.alternate(bench, servers, open)
 		return err
 	})
 	if err == nil {
-		s.record(m, bench, counted.name, map[string]float64{perEntryUnit: float64(counted.received-first) / max(entries, 1)})
+		s.record(m, bench, counted.name,
+			map[string]float64{perEntryUnit: float64(counted.received-first) / max(entries, 1)})
 	}
 
 	return m, err
@@ -112,8 +120,14 @@ func (s *suite) everyValueCommitted() error {
 
 // These workloads choose keys at random. They differ in whether the keys exist at the start.
 var (
-	existingKeysLoad = keyLoad{existing: randomKeys, argument: randomKey, seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"}}
-	randomKeysLoad   = keyLoad{argument: randomKey, seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"}}
+	existingKeysLoad = keyLoad{
+		existing: randomKeys,
+		argument: randomKey,
+		seqd:     nextKeyed,
+		postgres: upsert,
+		redis:    []string{"INCR"},
+	}
+	randomKeysLoad = keyLoad{argument: randomKey, seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"}}
 )
 
 // countersPerKey compares calls for existing keys with INCR in durable Redis, and with an upsert in PostgreSQL.

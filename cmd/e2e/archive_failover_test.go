@@ -35,7 +35,8 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	must.OK(t, standby.Restart())
 	must.OK(t, standby.Promote())
 
-	s.expect(`^0 seqd: warning: .*failed over.*--hold`, s.seqd("backup", "--archive", s.url, filepath.Join(t.TempDir(), "backup")))
+	s.expect(`^0 seqd: warning: .*failed over.*--hold`,
+		s.seqd("backup", "--archive", s.url, filepath.Join(t.TempDir(), "backup")))
 	s.restartAll("--archive", s.url)
 	s.awaitWaiting(n, `on hold, because PostgreSQL has failed over.*--archive-complete`)
 	s.restartAll("--archive", s.url, "--archive-restore", s.awaitWaiting(n, archiveRestoreHint))

@@ -69,7 +69,9 @@ func newArchiveNode(t *testing.T) *archiveNode {
 func (s *archiveSite) newPostgres() {
 	s.pg = pgserver.ForTest(s.t, pgserver.Options{
 		Fsync: true,
-		Files: map[string]string{"data/pg_hba.conf": "host all,replication postgres all trust\nhost all all all scram-sha-256\n"},
+		Files: map[string]string{
+			"data/pg_hba.conf": "host all,replication postgres all trust\nhost all all all scram-sha-256\n",
+		},
 	})
 	s.postgres("CREATE ROLE seqd LOGIN PASSWORD '" + archivePassword + "'; CREATE SCHEMA seqd AUTHORIZATION seqd")
 	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "/postgres?search_path=seqd"
@@ -119,7 +121,9 @@ func (s *archiveSite) public(output string) string {
 
 // start starts a node without waiting for it.
 func (s *archiveSite) start(n *archiveNode, flags ...string) {
-	args := append([]string{"--data-dir", n.dir, "--listen", n.sql, "--cluster-listen", n.peer, "--admin-listen", n.admin}, flags...)
+	args := append([]string{
+		"--data-dir", n.dir, "--listen", n.sql, "--cluster-listen", n.peer, "--admin-listen", n.admin,
+	}, flags...)
 	if len(s.nodes) > 1 {
 		args = append(args, "--bootstrap-expect", fmt.Sprint(len(s.nodes)))
 		for _, other := range s.nodes {
@@ -249,7 +253,9 @@ func (s *archiveSite) awaitAttached() {
 // lead makes a node the leader.
 func (s *archiveSite) lead(n *archiveNode) {
 	s.t.Helper()
-	id := s.await(`(?m)^(\S+) +`+regexp.QuoteMeta(n.peer)+`\s`, func() string { return s.seqd("cluster", "status", "--node", n.peer) })
+	id := s.await(`(?m)^(\S+) +`+regexp.QuoteMeta(n.peer)+`\s`, func() string {
+		return s.seqd("cluster", "status", "--node", n.peer)
+	})
 	s.awaitCommand(`^0 `, "cluster", "transfer", id)
 }
 
@@ -299,7 +305,8 @@ func (s *archiveSite) allocate() {
 	for _, n := range s.nodes {
 		s.await(`^200`, func() string { return s.get(n, "/readyz") })
 		s.calls++
-		query := fmt.Sprintf("SELECT nextval('invoices', 'acme', 'doc-%d'), nextval('plain'), nextval('events')", s.calls)
+		query := fmt.Sprintf("SELECT nextval('invoices', 'acme', 'doc-%d'), nextval('plain'), nextval('events')",
+			s.calls)
 		got := s.await(`^\d.*`, func() string { return s.ask(n.sql, query) })
 		s.record(s.expect(fmt.Sprintf("^%d (.*)", s.calls), got))
 	}

@@ -70,7 +70,8 @@ func TestArchiveRevertedDisks(t *testing.T) {
 
 		s.expect(`^1 .*fenced`, s.seqd("cluster", "detach", "--node", s.nodes[0].peer))
 		s.stop(s.nodes[0])
-		s.expect(`^1 .*(stop these nodes|The archive is the better source)`, s.seqd("cluster", "recover", "--dry-run", "--data-dir", s.nodes[0].dir))
+		s.expect(`^1 .*(stop these nodes|The archive is the better source)`,
+			s.seqd("cluster", "recover", "--dry-run", "--data-dir", s.nodes[0].dir))
 		s.start(s.nodes[0], flags...)
 		s.restore(flags...)
 		s.awaitCommand("margin 1000,", "cluster", "status")
@@ -112,7 +113,8 @@ func TestArchiveOutage(t *testing.T) {
 		s.stop(n)
 		s.start(n, "--archive", s.url)
 		s.awaitWaiting(n, "archive")
-		s.expect(`^0 seqd: warning: the archive was not closed.*detached .*reverted or copied, .*#restore-procedure`, s.seqd("cluster", "detach", "--node", n.peer))
+		s.expect(`^0 seqd: warning: the archive was not closed.*detached .*reverted or copied, .*#restore-procedure`,
+			s.seqd("cluster", "detach", "--node", n.peer))
 		s.allocate()
 		must.OK(s.t, s.pg.Restart())
 		s.postgres("DROP TABLE seqd.seqd_archive")
@@ -136,7 +138,9 @@ func TestArchivePasswordChange(t *testing.T) {
 	s.allocate()
 	s.awaitAttached()
 
-	for _, args := range [][]string{{s.url}, {"--archive", s.url + "&sslmode=x"}, {"backup", "-", "--archive", s.url + "&sslmode=x"}} {
+	for _, args := range [][]string{
+		{s.url}, {"--archive", s.url + "&sslmode=x"}, {"backup", "-", "--archive", s.url + "&sslmode=x"},
+	} {
 		s.expect(`^2 .*seqd: `, s.seqd(args...))
 	}
 }
@@ -149,7 +153,8 @@ func TestArchiveCopies(t *testing.T) {
 	s.restartAll("--archive", s.url, s.initFlag())
 	s.allocate()
 	s.postgres("CREATE ROLE reader LOGIN PASSWORD '" + archivePassword + "' IN ROLE pg_read_all_data")
-	s.expect(`^0 .*3 sequences.*from the archive`, s.seqd("backup", "--archive", strings.Replace(s.url, "seqd:", "reader:", 1), drill))
+	s.expect(`^0 .*3 sequences.*from the archive`,
+		s.seqd("backup", "--archive", strings.Replace(s.url, "seqd:", "reader:", 1), drill))
 	s.expect(`^0 [^\n]*3 sequences.*from node`, s.seqd("backup", "--node", n.peer, plain))
 	s.allocate()
 	s.stop(n)
@@ -159,7 +164,8 @@ func TestArchiveCopies(t *testing.T) {
 
 	rehearsed := newArchiveNode(t)
 	restored := newArchiveNode(t)
-	s.expect(`^0 .*take a new backup.*If this was a rehearsal, it has succeeded`, s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
+	s.expect(`^0 .*take a new backup.*If this was a rehearsal, it has succeeded`,
+		s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
 	s.expect(`^0 .*requires --detach`, s.seqd("restore", plain, "--dry-run"))
 	held := newArchiveNode(t)
 	s.expect(`^0 `, s.seqd("restore", plain, "--detach", "--hold", "--data-dir", held.dir))
@@ -169,7 +175,9 @@ func TestArchiveCopies(t *testing.T) {
 		return s.ask(held.sql, "SELECT count(*) FROM seqd.suspended_sequences WHERE cause = 'held'")
 	})
 
-	for _, command := range [][]string{{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir}} {
+	for _, command := range [][]string{
+		{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir},
+	} {
 		s.expect(`^1 .*#restore-procedure.*--detach --hold`, s.seqd(command...))
 		s.expect(`^0 .*does not cover the new cluster`, s.seqd(append(command, "--detach")...))
 	}

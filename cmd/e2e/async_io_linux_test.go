@@ -26,7 +26,11 @@ func TestAsyncIOCanBeDisabled(t *testing.T) {
 
 	var conns []*pgx.Conn
 	start := func(args ...string) *seqdserver.Server {
-		s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: args, Prefix: []string{"env", "-u", "GOMAXPROCS"}})
+		s := seqdserver.ForTest(t, seqdserver.Options{
+			DataDir: t.TempDir(),
+			Args:    args,
+			Prefix:  []string{"env", "-u", "GOMAXPROCS"},
+		})
 		conn, err := pgx.Connect(ctx, s.DSN())
 		must.OK(t, err)
 		t.Cleanup(func() { seqdserver.Disconnect(conn.PgConn()) })
@@ -52,7 +56,8 @@ func TestAsyncIOCanBeDisabled(t *testing.T) {
 	disabled := start("--io-uring=false")
 	onBoth("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
 
-	for began, unused := time.Now(), time.Now(); time.Since(unused) < 500*time.Millisecond; time.Sleep(time.Millisecond) {
+	for began, unused := time.Now(),
+		time.Now(); time.Since(unused) < 500*time.Millisecond; time.Sleep(time.Millisecond) {
 		onBoth("SELECT nextval('s', 'key')")
 		if uses(disabled, "aio") || uses(disabled, "io_uring") {
 			t.Fatal("the server uses asynchronous I/O despite --io-uring=false")
@@ -61,7 +66,8 @@ func TestAsyncIOCanBeDisabled(t *testing.T) {
 		if !uses(control, "aio") {
 			unused = time.Now()
 			if unused.Sub(began) > 5*time.Second {
-				testskip.Missing(t, testskip.IOURing, errors.New("AIO is not available, or the machine is too slow for the server to use it"))
+				testskip.Missing(t, testskip.IOURing,
+					errors.New("AIO is not available, or the machine is too slow for the server to use it"))
 			}
 		}
 	}

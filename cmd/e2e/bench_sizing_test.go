@@ -90,14 +90,18 @@ func BenchmarkSizing(b *testing.B) {
 func BenchmarkArchive(b *testing.B) {
 	pg := pgserver.ForTest(b, pgserver.Options{Fsync: true})
 	without := seqdserver.ForTest(b, seqdserver.Options{DataDir: b.TempDir()})
-	with := seqdserver.ForTest(b, seqdserver.Options{DataDir: b.TempDir(), Args: []string{"--archive", pg.DSN("postgres")}})
+	with := seqdserver.ForTest(b, seqdserver.Options{
+		DataDir: b.TempDir(),
+		Args:    []string{"--archive", pg.DSN("postgres")},
+	})
 	sqltest.Run(b, without.DSN(), sizingSchema)
 	sqltest.Run(b, with.DSN(), sizingSchema)
 
 	for unit, script := range map[string]string{"%plain": plainCall, "%keyed": keyedCall} {
 		var shares []float64
 		for range 21 {
-			shares = append(shares, 100*callRate(b, with.DSN(), script, "--time=1")/callRate(b, without.DSN(), script, "--time=1"))
+			shares = append(shares,
+				100*callRate(b, with.DSN(), script, "--time=1")/callRate(b, without.DSN(), script, "--time=1"))
 		}
 
 		slices.Sort(shares)

@@ -127,8 +127,10 @@ func TestPsql(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 
-		cmd := exec.CommandContext(ctx, psql, append([]string{"-X", "-h", host, "-p", port, "-U", "postgres"}, args...)...)
-		cmd.Env = append(cmd.Environ(), "PGCLIENTENCODING=UTF8", "LC_ALL=C.UTF-8", "PGPASSFILE="+filepath.Join(t.TempDir(), "none"))
+		cmd := exec.CommandContext(ctx, psql,
+			append([]string{"-X", "-h", host, "-p", port, "-U", "postgres"}, args...)...)
+		cmd.Env = append(cmd.Environ(), "PGCLIENTENCODING=UTF8", "LC_ALL=C.UTF-8",
+			"PGPASSFILE="+filepath.Join(t.TempDir(), "none"))
 		cmd.Stdin = strings.NewReader(stdin)
 
 		out, err := cmd.CombinedOutput()
@@ -172,9 +174,11 @@ func (tr *transcript) failure(what string, err error) {
 	case err == nil:
 		tr.line("%s: no error", what)
 	case errors.As(err, &pgErr):
-		tr.line("%s: %s %s: %s | %s | %s | %d", what, pgErr.Severity, pgErr.Code, pgErr.Message, pgErr.Detail, pgErr.Hint, pgErr.Position)
+		tr.line("%s: %s %s: %s | %s | %s | %d",
+			what, pgErr.Severity, pgErr.Code, pgErr.Message, pgErr.Detail, pgErr.Hint, pgErr.Position)
 	case errors.As(err, &pqErr):
-		tr.line("%s: %s %s: %s | %s | %s | %s", what, pqErr.Severity, pqErr.Code, pqErr.Message, pqErr.Detail, pqErr.Hint, pqErr.Position)
+		tr.line("%s: %s %s: %s | %s | %s | %s",
+			what, pqErr.Severity, pqErr.Code, pqErr.Message, pqErr.Detail, pqErr.Hint, pqErr.Position)
 	default:
 		tr.line("%s: %v", what, err)
 	}
@@ -204,7 +208,9 @@ func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 
 	cfg.DefaultQueryExecMode = mode
 	var tr transcript
-	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { tr.line("notice: %s %s: %s", n.Severity, n.Code, n.Message) }
+	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		tr.line("notice: %s %s: %s", n.Severity, n.Code, n.Message)
+	}
 
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
@@ -283,7 +289,8 @@ func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 	number("SELECT nextval('s')")
 	tr.line("status %c, is closed %v", conn.PgConn().TxStatus(), conn.IsClosed())
 
-	for _, name := range []string{"server_encoding", "client_encoding", "DateStyle", "application_name", "standard_conforming_strings", "is_superuser"} {
+	for _, name := range []string{"server_encoding", "client_encoding", "DateStyle",
+		"application_name", "standard_conforming_strings", "is_superuser"} {
 		tr.line("%s = %s", name, conn.PgConn().ParameterStatus(name))
 	}
 

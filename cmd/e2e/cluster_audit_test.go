@@ -43,10 +43,18 @@ func TestAuditMatchesClients(t *testing.T) {
 	seed := testskip.Seed(t)
 	t.Logf("seed %d", seed)
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
-	r := &auditRun{t: t, c: c, random: rand.New(rand.NewPCG(seed, 0)), received: map[string]map[int64][]string{}, highest: map[string]int64{}}
+	r := &auditRun{
+		t:        t,
+		c:        c,
+		random:   rand.New(rand.NewPCG(seed, 0)),
+		received: map[string]map[int64][]string{},
+		highest:  map[string]int64{},
+	}
 	for _, s := range auditedSequences {
 		r.received[s.name] = map[int64][]string{}
-		r.conn(r.leader()).Exec(fmt.Sprintf("CREATE SEQUENCE %s %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS 'order=%[3]s audit=blocks'", s.name, s.options, s.order))
+		r.conn(r.leader()).Exec(fmt.Sprintf(
+			"CREATE SEQUENCE %s %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS 'order=%[3]s audit=blocks'",
+			s.name, s.options, s.order))
 	}
 
 	must.OK(t, c.AwaitApplied())
@@ -159,13 +167,15 @@ func (r *auditRun) check(complete bool) {
 			return
 		}
 		if time.Now().After(deadline) {
-			r.t.Fatalf("the allocation records and statistics differ from what the clients received in %d places:\n%s", len(wrong), strings.Join(wrong[:min(len(wrong), 20)], "\n"))
+			r.t.Fatalf("the allocation records and statistics differ from what the clients received in %d places:\n%s",
+				len(wrong), strings.Join(wrong[:min(len(wrong), 20)], "\n"))
 		}
 	}
 }
 
 func (r *auditRun) compareRecords(name string, complete bool) (wrong []string) {
-	rows, err := r.conn(0).Query(r.t.Context(), `SELECT v, array_agg(outcome), array_agg(application) FILTER (WHERE outcome = 'given')
+	rows, err := r.conn(0).Query(r.t.Context(),
+		`SELECT v, array_agg(outcome), array_agg(application) FILTER (WHERE outcome = 'given')
 		FROM unnest($2::int8[]) v, seqd.who($1, v) GROUP BY v`, name, r.valuesToCheck(name))
 	must.OK(r.t, err)
 	var value int64
@@ -178,8 +188,10 @@ func (r *auditRun) compareRecords(name string, complete bool) (wrong []string) {
 		switch {
 		case complete && (!slices.Equal(given, received) || slices.ContainsFunc(outcomes, unsure)),
 			len(given) > 0 && slices.ContainsFunc(outcomes, unsure),
-			name != "cached" && slices.ContainsFunc(given, func(app string) bool { return !slices.Contains(received, app) }):
-			wrong = append(wrong, fmt.Sprintf("%s %d: received by %q, but given to %q with outcomes %q", name, value, received, given, outcomes))
+			name != "cached" &&
+				slices.ContainsFunc(given, func(app string) bool { return !slices.Contains(received, app) }):
+			wrong = append(wrong, fmt.Sprintf("%s %d: received by %q, but given to %q with outcomes %q",
+				name, value, received, given, outcomes))
 		}
 
 		return nil
@@ -201,7 +213,9 @@ func (r *auditRun) valuesToCheck(name string) (values []int64) {
 func (r *auditRun) compareCounts(name string) (wrong []string) {
 	var given, received int
 	var exact bool
-	must.OK(r.t, r.conn(0).QueryRow(r.t.Context(), "SELECT values_given, exact FROM seqd.stat_sequences() WHERE sequencename = $1", name).Scan(&given, &exact))
+	must.OK(r.t, r.conn(0).QueryRow(r.t.Context(),
+		"SELECT values_given, exact FROM seqd.stat_sequences() WHERE sequencename = $1", name).
+		Scan(&given, &exact))
 
 	for _, sessions := range r.received[name] {
 		received += len(sessions)
@@ -209,7 +223,8 @@ func (r *auditRun) compareCounts(name string) (wrong []string) {
 
 	r.t.Logf("%s: %d values received, values_given %d, exact %v", name, received, given, exact)
 	if exact && given != received {
-		wrong = append(wrong, fmt.Sprintf("%s: values_given is exactly %d, but clients received %d", name, given, received))
+		wrong = append(wrong, fmt.Sprintf("%s: values_given is exactly %d, but clients received %d",
+			name, given, received))
 	}
 
 	return wrong

@@ -93,12 +93,16 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 // differingCluster starts three nodes with sequences of several kinds. The function allocates a value of each on a node.
 // All values ascend, and for the shuffled sequence it returns the position.
 func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node int) []int64) {
-	c = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	c = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		DataDir: t.TempDir(),
+		Args:    []string{"--admin-listen", "127.0.0.1:0"},
+	})
 	sqltest.Connect(t, c.DSN(0)).Exec(`CREATE EXTENSION seqd_keys; CREATE SEQUENCE s;
 		CREATE SEQUENCE mixed MAXVALUE 1000000000000000; SECURITY LABEL ON SEQUENCE mixed IS 'values=shuffled';
 		CREATE SCHEMA "A b"; CREATE SEQUENCE "A b"."it's" INCREMENT -2`)
 	return c, func(node int) []int64 {
-		return sqltest.Column[int64](sqltest.Connect(t, c.DSN(node)), `SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'),
+		return sqltest.Column[int64](sqltest.Connect(t, c.DSN(node)),
+			`SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'),
 			-nextval('"A b"."it''s"'), -nextval('"A b"."it''s"', 'k'), seqd.position_of('mixed', nextval('mixed'))])`)
 	}
 }
@@ -152,7 +156,8 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitHealth(t, c.Peer(0), 1, `"node3" at `+c.Peer(2)+" cannot serve: this node's data differs")
 	awaitRejection(t, c.DSN(2))
 
-	out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).CombinedOutput()
+	out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).
+		CombinedOutput()
 	if err != nil ||
 		!strings.Contains(string(out), "warning: back up another node too") {
 		t.Errorf("a backup of the wrong node returned %v: %s", err, out)
@@ -167,8 +172,10 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitHealth(t, c.Peer(1), 2, "docs/runbook.md#replicas-differ")
 
 	stopForMerge(t, c, 1, 2)
-	preview := seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(1), "--merge", c.DataDir(0), "--dry-run")
-	if strings.Count(preview, "pass its data directory with --merge") != 1 || !strings.Contains(preview, `WARNING: node "node3"`) {
+	preview := seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(1),
+		"--merge", c.DataDir(0), "--dry-run")
+	if strings.Count(preview, "pass its data directory with --merge") != 1 ||
+		!strings.Contains(preview, `WARNING: node "node3"`) {
 		t.Errorf("a recovery that omits a directory prints:\n%s", preview)
 	}
 
@@ -200,7 +207,12 @@ func runbookStep(t *testing.T, c *seqdserver.Cluster, page, heading string, bloc
 	step := manual.Blocks(manual.Section(t, page, heading))[block]
 	here := strings.NewReplacer("/var/lib/seqd", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`,
 		"sudo seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node), "sudo seqd ", `"$BIN" `)
-	env := []string{"BIN=" + seqdserver.BinaryForTest(t), "DB1=" + c.DataDir(0), "DB2=" + c.DataDir(1), "DB3=" + c.DataDir(2)}
+	env := []string{
+		"BIN=" + seqdserver.BinaryForTest(t),
+		"DB1=" + c.DataDir(0),
+		"DB2=" + c.DataDir(1),
+		"DB3=" + c.DataDir(2),
+	}
 
 	for i, command := range step.Commands {
 		out := runScript(t, "", here.Replace(command), env...)
@@ -234,5 +246,6 @@ func mergeReplicas(t *testing.T, c *seqdserver.Cluster) {
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
 	awaitHealth(t, c.Peer(0), 1, "end the hold with seqd advance --resume")
 
-	sqltest.Connect(t, c.DSN(0)).Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	sqltest.Connect(t, c.DSN(0)).
+		Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
 }

@@ -88,8 +88,9 @@ func (j *jumps) checkValue(v, before int64, client *loadClient, began time.Durat
 
 	n := v / jumpBy
 	if n < before && !j.unknown[n] {
-		j.wrong = append(j.wrong, fmt.Sprintf("%s: session %d on node %d asked at %v and got %d at %v; setval %d, asked for at %v, had returned at %v", jumpSequence,
-			client.session, client.node+1, began, v, client.load.now(), j.done*jumpBy, j.at[0], j.at[1]))
+		j.wrong = append(j.wrong, fmt.Sprintf(
+			"%s: session %d on node %d asked at %v and got %d at %v; setval %d, asked for at %v, had returned at %v",
+			jumpSequence, client.session, client.node+1, began, v, client.load.now(), j.done*jumpBy, j.at[0], j.at[1]))
 	}
 	if j.seen[v] {
 		j.wrong = append(j.wrong, fmt.Sprintf("%s: %d came twice", jumpSequence, v))

@@ -63,7 +63,15 @@ func (x *faultTest) startLoad(c *seqdserver.Cluster, roundNumber int) *nextvalLo
 // startLoadWithSetval is like startLoad, but if j is not nil, one client occasionally calls setval on j's sequence.
 func (x *faultTest) startLoadWithSetval(c *seqdserver.Cluster, roundNumber int, j *jumps) *nextvalLoad {
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &nextvalLoad{cluster: c, epoch: x.epoch, roundNumber: roundNumber, sessions: &x.sessions, cancel: cancel, jumps: j, served: make([]atomic.Int64, len(c.Nodes))}
+	l := &nextvalLoad{
+		cluster:     c,
+		epoch:       x.epoch,
+		roundNumber: roundNumber,
+		sessions:    &x.sessions,
+		cancel:      cancel,
+		jumps:       j,
+		served:      make([]atomic.Int64, len(c.Nodes)),
+	}
 	for i := range clusterClients {
 		client := &loadClient{
 			load:  l,

@@ -21,13 +21,17 @@ func TestCommitsLost(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
-	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		DataDir: t.TempDir(),
+		Args:    []string{"--admin-listen", "127.0.0.1:0"},
+	})
 	query := func(dsn, sql string) []int64 { return sqltest.Column[int64](sqltest.Connect(t, dsn), sql) }
 	sqltest.Run(t, c.DSN(0), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE before; CREATE SEQUENCE after")
 	must.OK(t, c.AwaitApplied())
 
 	for i := 1; i <= 2; i++ {
-		must.OK(t, errors.Join(c.Stop(i), os.CopyFS(c.DataDir(i)+".copy", os.DirFS(c.DataDir(i))), c.Restart(i), c.AwaitVoters()))
+		must.OK(t, errors.Join(c.Stop(i), os.CopyFS(c.DataDir(i)+".copy", os.DirFS(c.DataDir(i))),
+			c.Restart(i), c.AwaitVoters()))
 	}
 
 	const jump = 1_000_000_000_000 // No estimate skips that far.
@@ -50,7 +54,8 @@ func TestCommitsLost(t *testing.T) {
 
 		sqltest.Eventually(t, "the node logs why it has stopped", func() bool {
 			log := c.Nodes[0].Tail()
-			return strings.Contains(log[max(0, strings.LastIndex(log, "--- restart ---")):], "not serving: the cluster has lost commits")
+			return strings.Contains(log[max(0, strings.LastIndex(log, "--- restart ---")):],
+				"not serving: the cluster has lost commits")
 		})
 
 		awaitAdminPage(t, c.Nodes[0], "/readyz", http.StatusServiceUnavailable, "has lost commits")

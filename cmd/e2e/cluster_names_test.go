@@ -45,7 +45,8 @@ func TestClusterNames(t *testing.T) {
 			conns[maker].Exec(fmt.Sprintf(step.change, n))
 
 			var v int64
-			err := conns[user].QueryRow(t.Context(), fmt.Sprintf(step.query, n), pgx.QueryExecModeSimpleProtocol).Scan(&v)
+			err := conns[user].QueryRow(t.Context(), fmt.Sprintf(step.query, n), pgx.QueryExecModeSimpleProtocol).
+				Scan(&v)
 			if err != nil || v != step.want {
 				key := step.what + ", " + where
 				wrong[key]++

@@ -29,8 +29,11 @@ func TestOrderNode(t *testing.T) {
 			}
 		}
 
-		changes := []string{fmt.Sprintf("SELECT setval('s', %d)", base), fmt.Sprintf("ALTER SEQUENCE s RESTART %d", base+1),
-			fmt.Sprintf("DROP SEQUENCE s; CREATE SEQUENCE s START %d; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'", base+1)}
+		changes := []string{
+			fmt.Sprintf("SELECT setval('s', %d)", base),
+			fmt.Sprintf("ALTER SEQUENCE s RESTART %d", base+1),
+			fmt.Sprintf("DROP SEQUENCE s; CREATE SEQUENCE s START %d; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'", base+1),
+		}
 		conns[int(round)%3].Exec(changes[int(round/3)%3])
 
 		seen := map[int64]bool{}
@@ -39,7 +42,8 @@ func TestOrderNode(t *testing.T) {
 			for node := range conns {
 				v := next(node)
 				if seen[v] || v <= last[node] || v <= base || v > base+100_000 {
-					t.Fatalf("round %d: node%d returned %d after %d, want increasing, unique values just above %d (duplicate: %v)", round, node+1, v, last[node], base, seen[v])
+					t.Fatalf("round %d: node%d returned %d after %d, want increasing, unique values just above %d (duplicate: %v)",
+						round, node+1, v, last[node], base, seen[v])
 				}
 				seen[v] = true
 				last[node] = v
@@ -57,7 +61,8 @@ func TestOrderNode(t *testing.T) {
 	for i := range 100 {
 		v := next(i % 3)
 		if v <= last || (i > 0 && v != last+1) {
-			t.Fatalf("after strict ordering was restored, node%d returned %d after %d, want consecutive values", i%3+1, v, last)
+			t.Fatalf("after strict ordering was restored, node%d returned %d after %d, want consecutive values",
+				i%3+1, v, last)
 		}
 		last = v
 	}

@@ -63,14 +63,16 @@ func TestClusterRevoke(t *testing.T) {
 			for i, session := range sessions {
 				next[i]++
 				if got := do(session, "SELECT nextval('s')"); got != fmt.Sprint(next[i]) {
-					t.Fatalf("%s on node %d, round %d: nextval = %s, want %d (the session's next cached value)", user, i, round, got, next[i])
+					t.Fatalf("%s on node %d, round %d: nextval = %s, want %d (the session's next cached value)",
+						user, i, round, got, next[i])
 				}
 			}
 
 			admin.Exec(revoke)
 			for i, session := range sessions { // REVOKE has returned, so no session may receive another value.
 				if got := do(session, "SELECT nextval('s')"); got != "42501 permission denied for sequence s" {
-					t.Errorf("%s on node %d, round %d: nextval = %s after %s, want 42501 (insufficient_privilege)", user, i, round, got, revoke)
+					t.Errorf("%s on node %d, round %d: nextval = %s after %s, want 42501 (insufficient_privilege)",
+						user, i, round, got, revoke)
 				}
 			}
 

@@ -32,7 +32,13 @@ func TestClusterRowLockWorkloads(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVoters(t)
-	w := &rowLockWorkload{t: t, random: seeded.New(t), outcomes: map[int64]txResult{}, commits: map[string]int{}, failures: map[string]int{}}
+	w := &rowLockWorkload{
+		t:        t,
+		random:   seeded.New(t),
+		outcomes: map[int64]txResult{},
+		commits:  map[string]int{},
+		failures: map[string]int{},
+	}
 	sqltest.Run(t, c.DSN(0), rowLockTables)
 	must.OK(t, c.AwaitApplied())
 	term, err := c.Term(0)
@@ -104,7 +110,8 @@ var rowLockViolations = map[string]string{
 	"numbers twice, or beyond the counter":   "SELECT n FROM invoices EXCEPT ALL SELECT generate_series(1, n) FROM counter",
 	"accounts with a wrong balance": fmt.Sprintf(`SELECT i FROM generate_series(0, %d) i
 		WHERE (SELECT balance FROM accounts WHERE id = i) IS DISTINCT FROM
-		(SELECT sum(CASE i WHEN payee THEN amount WHEN payer THEN -amount ELSE 0 END) FROM transfers)`, rowLockAccounts-1),
+		(SELECT sum(CASE i WHEN payee THEN amount WHEN payer THEN -amount ELSE 0 END) FROM transfers)`,
+		rowLockAccounts-1),
 }
 
 const (
@@ -121,7 +128,13 @@ type txKind struct {
 
 var (
 	deleting = txKind{"deleted", deleteJob}
-	txKinds  = []txKind{{"produced", produceJob}, deleting, {"marked", markJob}, {"invoices", nextInvoiceNumber}, {"transfers", transferMoney}}
+	txKinds  = []txKind{
+		{"produced", produceJob},
+		deleting,
+		{"marked", markJob},
+		{"invoices", nextInvoiceNumber},
+		{"transfers", transferMoney},
+	}
 	errNoJob = errors.New("no job is free")
 )
 
@@ -254,7 +267,9 @@ func (w *rowLockWorkload) transact(conn *pgx.Conn, random *rand.Rand, kind txKin
 }
 
 // attempt does the work and commits it. At random, it leaves some transactions open for the caller to roll back.
-func (kind txKind) attempt(ctx context.Context, conn *pgx.Conn, random *rand.Rand, tx int64) (outcome string, err error) {
+func (kind txKind) attempt(
+	ctx context.Context, conn *pgx.Conn, random *rand.Rand, tx int64,
+) (outcome string, err error) {
 	if _, err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
 		return refused, err
 	}
@@ -333,7 +348,8 @@ func (w *rowLockWorkload) check(conn *sqltest.Conn) {
 
 	for tx, e := range w.outcomes {
 		if n := written[tx]; n > 1 || (n == 0 && e.outcome == committed) || (n == 1 && e.outcome == refused) {
-			w.t.Errorf("transaction %d has the outcome %s, which does not match its %d rows in %s", tx, e.outcome, n, e.journal)
+			w.t.Errorf("transaction %d has the outcome %s, which does not match its %d rows in %s",
+				tx, e.outcome, n, e.journal)
 		}
 	}
 }

@@ -45,7 +45,8 @@ func TestCutOffNode(t *testing.T) {
 	conn.Exec("SELECT 's'::regclass")
 	conn.Exec("SELECT 's'::regclass")
 
-	if len(notices) != 1 || notices[0].Code != "01000" || notices[0].Severity != "WARNING" || !strings.Contains(notices[0].Detail, "heard from the leader") {
+	if len(notices) != 1 || notices[0].Code != "01000" || notices[0].Severity != "WARNING" ||
+		!strings.Contains(notices[0].Detail, "heard from the leader") {
 		t.Errorf("got %d notices, want one warning about lost contact with the leader: %+v", len(notices), notices)
 	}
 

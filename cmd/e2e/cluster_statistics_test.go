@@ -54,7 +54,8 @@ func TestClusterSequenceStatistics(t *testing.T) {
 
 	who := func(node int, value, want string) {
 		t.Helper()
-		got := ask(node, `SELECT concat_ws(' ', outcome, first, last, application, node) FROM seqd.who('used', `+value+`)`)
+		got := ask(node,
+			`SELECT concat_ws(' ', outcome, first, last, application, node) FROM seqd.who('used', `+value+`)`)
 		if got != want {
 			t.Errorf("node %d says of %s: %s, want %s", node, value, got, want)
 		}

@@ -18,7 +18,11 @@ func TestDataAtRisk(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
-	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 1, DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		Nodes:   1,
+		DataDir: t.TempDir(),
+		Args:    []string{"--admin-listen", "127.0.0.1:0"},
+	})
 	s, dir := c.Nodes[0], c.DataDir(0)
 	conn := sqltest.Connect(t, s.DSN())
 	conn.Exec("CREATE SEQUENCE orders")
@@ -33,7 +37,9 @@ func TestDataAtRisk(t *testing.T) {
 
 	// Restoring before the server has stopped is a mistake, but must not damage the restored data.
 	backup := filepath.Join(t.TempDir(), "backup")
-	for _, args := range [][]string{{"backup", backup, "--node", c.Peer(0)}, {"restore", backup, "--hold", "--data-dir", dir, "--node-id", seqdserver.NodeID(0)}} {
+	for _, args := range [][]string{{"backup", backup, "--node", c.Peer(0)}, {
+		"restore", backup, "--hold", "--data-dir", dir, "--node-id", seqdserver.NodeID(0),
+	}} {
 		if out, err := seqdserver.Cmd(t.Context(), args...).CombinedOutput(); err != nil {
 			t.Fatalf("seqd %s: %v: %s", args[0], err, out)
 		}

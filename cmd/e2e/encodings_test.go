@@ -12,8 +12,10 @@ import (
 // windowsLines are lines that a user might type into psql on Windows. They are stored here in UTF-8.
 var windowsLines = []string{
 	`CREATE SEQUENCE "Zähler" START 7;`, `SELECT nextval('"Zähler"') AS "größe €";`, `\ds`, `\d "Zähler"`, `\encoding`,
-	`SELECT 'Müller' FROM "Übung";`, `SELECT chr(1071);`, `CREATE SEQUENCE IF NOT EXISTS "Zähler";`, `COMMENT ON SEQUENCE "Zähler" IS '„…“ – ™';`,
-	`\ds+`, `COPY (SELECT 'ÄÖÜß') TO STDOUT;`, `\encoding LATIN1`, `SELECT 'ä' AS "ä";`, `\encoding UTF8`, `SELECT chr(228) AS ae;`, `\encoding SJIS`,
+	`SELECT 'Müller' FROM "Übung";`, `SELECT chr(1071);`, `CREATE SEQUENCE IF NOT EXISTS "Zähler";`,
+	`COMMENT ON SEQUENCE "Zähler" IS '„…“ – ™';`,
+	`\ds+`, `COPY (SELECT 'ÄÖÜß') TO STDOUT;`, `\encoding LATIN1`, `SELECT 'ä' AS "ä";`,
+	`\encoding UTF8`, `SELECT chr(228) AS ae;`, `\encoding SJIS`,
 	`SELECT chr(12477);`, `\encoding`, `\encoding nosuch`,
 }
 
@@ -30,7 +32,9 @@ func TestEncodings(t *testing.T) {
 		var b strings.Builder
 		for _, r := range text {
 			if special := strings.IndexRune("€…™–“”„", r); special >= 0 {
-				b.WriteByte(map[rune]byte{'€': 0x80, '…': 0x85, '™': 0x99, '–': 0x96, '“': 0x93, '”': 0x94, '„': 0x84}[r])
+				b.WriteByte(map[rune]byte{
+					'€': 0x80, '…': 0x85, '™': 0x99, '–': 0x96, '“': 0x93, '”': 0x94, '„': 0x84,
+				}[r])
 			} else {
 				b.WriteByte(byte(r))
 			}
@@ -40,7 +44,8 @@ func TestEncodings(t *testing.T) {
 	}
 
 	windows := func(addr string) string {
-		return clientRunAs(t, addr, "postgres", latin1(marked(windowsLines)), psql, "-X", "-d", "dbname=postgres client_encoding=WIN1252")
+		return clientRunAs(t, addr, "postgres", latin1(marked(windowsLines)), psql, "-X",
+			"-d", "dbname=postgres client_encoding=WIN1252")
 	}
 
 	of := windows(pg)
@@ -52,7 +57,8 @@ func TestEncodings(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "latin1.sql")
 	for _, line := range []string{
-		`COMMENT ON SEQUENCE "Zähler" IS 'Zählt Bücher'`, `CREATE TABLE "Bücher" (id int DEFAULT nextval('"Zähler"'), "größe" text DEFAULT 'groß')`,
+		`COMMENT ON SEQUENCE "Zähler" IS 'Zählt Bücher'`,
+		`CREATE TABLE "Bücher" (id int DEFAULT nextval('"Zähler"'), "größe" text DEFAULT 'groß')`,
 	} {
 		if out := clientRun(t, pg, psql, "-X", "-q", "-d", "postgres", "-c", line); out != "" {
 			t.Fatal(out)

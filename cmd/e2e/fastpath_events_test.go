@@ -30,13 +30,15 @@ var fastPathEvents = []struct {
 	run        func(*clientGroup)
 }{
 	{"COPY", "COPY 2", func(c *clientGroup) {
-		c.exchange(c.around(&pgproto3.Query{String: "COPY t FROM STDIN"}, &pgproto3.CopyData{Data: []byte("1\n2\n")}, &pgproto3.CopyDone{}))
+		c.exchange(c.around(&pgproto3.Query{String: "COPY t FROM STDIN"},
+			&pgproto3.CopyData{Data: []byte("1\n2\n")}, &pgproto3.CopyDone{}))
 		c.exchange(c.around(&pgproto3.Query{String: "COPY (SELECT lastval()) TO STDOUT"}))
 		c.exchange(c.around(&pgproto3.Query{String: "COPY t FROM STDIN"}, &pgproto3.CopyFail{Message: "no"}))
 	}},
 	{"pg_stat_activity", "idle", func(c *clientGroup) {
 		for _, m := range c.clients {
-			m.received = append(m.received, sqltest.Value[string](c.other, "SELECT (state, query, xact_start IS NULL)::text FROM pg_stat_activity WHERE pid = $1", m.PID())...)
+			m.received = append(m.received, sqltest.Value[string](c.other,
+				"SELECT (state, query, xact_start IS NULL)::text FROM pg_stat_activity WHERE pid = $1", m.PID())...)
 		}
 	}},
 	{"half-closed", "EOF", func(c *clientGroup) {
@@ -90,7 +92,9 @@ var fastPathEvents = []struct {
 		c.exchange(request)
 	}},
 	{"idle timeouts", "connection due to idle", func(c *clientGroup) {
-		c.send(c.around(&pgproto3.Query{String: "SET idle_session_timeout = 500; SET idle_in_transaction_session_timeout = 500"}))
+		c.send(c.around(&pgproto3.Query{
+			String: "SET idle_session_timeout = 500; SET idle_in_transaction_session_timeout = 500",
+		}))
 		c.receiveUntilClosed()
 	}},
 	{"terminated while idle", "C57P01", (*clientGroup).terminate},
@@ -137,7 +141,8 @@ func TestFastPathEvents(t *testing.T) {
 				for i, m := range got.clients {
 					wantSameResponses(t, kind+", "+m.sequence, m.received, want.clients[i].received)
 					if !strings.Contains(string(m.received), event.mark) {
-						t.Errorf("%s, %s: want %q in the responses, got %.2000q", kind, m.sequence, event.mark, m.received)
+						t.Errorf("%s, %s: want %q in the responses, got %.2000q",
+							kind, m.sequence, event.mark, m.received)
 					}
 				}
 			}
@@ -198,9 +203,15 @@ func connectGroup(t *testing.T, server *seqdserver.Server, timeout string) *clie
 	unit := roundTrip{&pgproto3.Bind{PreparedStatement: "draw"}, &pgproto3.Execute{}}
 	for _, mode := range []string{"disable", "require"} {
 		for _, way := range []string{"simple", "prepared", "pipeline", "block"} {
-			conn := sqltest.Connect(t, "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout).PgConn()
+			conn := sqltest.Connect(t,
+				"postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout).PgConn()
 			must.OK(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
-			m := &groupClient{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
+			m := &groupClient{
+				PgConn:   conn,
+				sequence: way + "_ssl_" + mode,
+				answers:  bufio.NewReader(conn.Conn()),
+				inBlock:  way == "block",
+			}
 			m.nextval = "SELECT nextval('" + m.sequence + "')"
 			m.request = roundTrip{&pgproto3.Query{String: m.nextval}}
 			if units := map[string]int{"prepared": 1, "pipeline": 5}[way]; units > 0 {
@@ -303,7 +314,8 @@ func (c *clientGroup) each(first, format, last string) {
 
 // recreate recreates the sequences, and commits the transaction that lock started, if there is one.
 func (c *clientGroup) recreate() {
-	c.each("BEGIN; CREATE TABLE IF NOT EXISTS t (i int)", "DROP SEQUENCE IF EXISTS %[1]s; CREATE SEQUENCE %[1]s START 99999999980", "COMMIT")
+	c.each("BEGIN; CREATE TABLE IF NOT EXISTS t (i int)",
+		"DROP SEQUENCE IF EXISTS %[1]s; CREATE SEQUENCE %[1]s START 99999999980", "COMMIT")
 }
 
 // lock locks the clients' sequences, so that their nextval calls wait.
@@ -318,14 +330,16 @@ func (c *clientGroup) block() {
 		shown := ""
 		for range seqdserver.Attempts() {
 			sqltest.Value[string](c.other, "SELECT pg_stat_clear_snapshot()::text")
-			shown = sqltest.Value[string](c.other, "SELECT concat(max(query)) FROM pg_stat_activity WHERE pid = $1 AND wait_event_type = 'Lock'", m.PID())
+			shown = sqltest.Value[string](c.other,
+				"SELECT concat(max(query)) FROM pg_stat_activity WHERE pid = $1 AND wait_event_type = 'Lock'", m.PID())
 			if shown != "" {
 				break
 			}
 		}
 
 		if shown != m.nextval {
-			c.t.Fatalf("want %s to wait for a lock, but the session's waiting query in pg_stat_activity is %q", m.nextval, shown)
+			c.t.Fatalf("want %s to wait for a lock, but the session's waiting query in pg_stat_activity is %q",
+				m.nextval, shown)
 		}
 	}
 }

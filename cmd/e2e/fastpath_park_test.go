@@ -40,7 +40,10 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
-	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		Nodes: clusterNodes,
+		Args:  []string{"--prelog-max", "0"},
+	})
 	sqltest.Connect(t, c.Nodes[0].DSN()).Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
 
 	var stop atomic.Bool

@@ -39,7 +39,8 @@ func compareReplays(t *testing.T, seeds int, fast, slow *seqdserver.Server) {
 		b := replayResponses(t, seed, slow, "'1h'")
 		for i := range a {
 			if a[i] != b[i] {
-				t.Fatalf("seed %d: the responses differ after\n%s\nfast path:\n%s\nslow path:\n%s", seed, strings.Join(a[max(0, i-4):i], "\n"), a[i], b[i])
+				t.Fatalf("seed %d: the responses differ after\n%s\nfast path:\n%s\nslow path:\n%s",
+					seed, strings.Join(a[max(0, i-4):i], "\n"), a[i], b[i])
 			}
 		}
 	}
@@ -79,12 +80,29 @@ func replayTrips() (patterns [][]roundTrip, interruptions []roundTrip) {
 		patterns = append(patterns, pattern, pattern)
 	}
 
-	interruptions = []roundTrip{synced(roundTrip{&pgproto3.Execute{}}), synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}})}
-	for _, sql := range []string{"BEGIN", "COMMIT", "ROLLBACK", "SELECT 1/0", "SELECT lastval()", "SELECT name, statement FROM pg_cursors",
-		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET TRANSACTION READ ONLY", "SET LOCAL application_name = 'local'",
-		"SET default_transaction_isolation = 'repeatable read'", "RESET default_transaction_isolation", "NOTIFY heard",
+	interruptions = []roundTrip{
+		synced(roundTrip{&pgproto3.Execute{}}),
+		synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}}),
+	}
+	for _, sql := range []string{
+		"BEGIN",
+		"COMMIT",
+		"ROLLBACK",
+		"SELECT 1/0",
+		"SELECT lastval()",
+		"SELECT name, statement FROM pg_cursors",
+		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+		"SET TRANSACTION READ ONLY",
+		"SET LOCAL application_name = 'local'",
+		"SET default_transaction_isolation = 'repeatable read'",
+		"RESET default_transaction_isolation",
+		"NOTIFY heard",
 		"SELECT now() < statement_timestamp()",
-		"INSERT INTO t VALUES (1)", "SELECT count(*) FROM t", "DISCARD SEQUENCES", "SELECT setval('small', 1)"} {
+		"INSERT INTO t VALUES (1)",
+		"SELECT count(*) FROM t",
+		"DISCARD SEQUENCES",
+		"SELECT setval('small', 1)",
+	} {
 		interruptions = append(interruptions, query(sql))
 	}
 
@@ -97,7 +115,8 @@ func replayResponses(t *testing.T, seed uint64, server *seqdserver.Server, timeo
 
 	conn := sqltest.Connect(t, server.DSN()).PgConn()
 	other := sqltest.Connect(t, server.DSN()).PgConn()
-	must.OK(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
+	must.OK(t, conn.Exec(t.Context(),
+		`DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
 		SET transaction_timeout = `+timeout).Close())
@@ -109,7 +128,12 @@ func replayResponses(t *testing.T, seed uint64, server *seqdserver.Server, timeo
 	}
 
 	patterns, interruptions := replayTrips()
-	others := []string{"SELECT setval('small', 1)", "SELECT setval('a', 9995)", "INSERT INTO t VALUES (2)", "ALTER SEQUENCE small RESTART"}
+	others := []string{
+		"SELECT setval('small', 1)",
+		"SELECT setval('a', 9995)",
+		"INSERT INTO t VALUES (2)",
+		"ALTER SEQUENCE small RESTART",
+	}
 	r := rand.New(rand.NewPCG(seed, 2))
 	for range 15 {
 		for _, trip := range slices.Repeat(patterns[r.IntN(len(patterns))], 8) {
@@ -170,7 +194,10 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 	conn := sqltest.Connect(t, server.DSN()).PgConn()
 	other := sqltest.Connect(t, server.DSN()).PgConn()
 	must.OK(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
-	both := roundTrip{&pgproto3.Query{String: "SELECT nextval('free')"}, &pgproto3.Query{String: "SELECT nextval('locked')"}}
+	both := roundTrip{
+		&pgproto3.Query{String: "SELECT nextval('free')"},
+		&pgproto3.Query{String: "SELECT nextval('locked')"},
+	}
 	for range 5 {
 		both.run(t, conn)
 	}
@@ -196,7 +223,9 @@ func TestResponseBeforePartialRequest(t *testing.T) {
 		next, _ = (&pgproto3.Execute{}).Encode(next)
 		next, _ = (&pgproto3.Sync{}).Encode(next)
 		for cut := range next {
-			c.exchange(func(m *groupClient) roundTrip { return append(slices.Clone(m.request), rawBytes{bytes: next[:cut]}) })
+			c.exchange(func(m *groupClient) roundTrip {
+				return append(slices.Clone(m.request), rawBytes{bytes: next[:cut]})
+			})
 			c.exchange(func(m *groupClient) roundTrip {
 				m.pending++
 				return roundTrip{rawBytes{bytes: next[cut:]}}

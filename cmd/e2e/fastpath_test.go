@@ -197,9 +197,11 @@ func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	for _, end := range []string{"commit", "rollback", "COMMIT", "end transaction"} {
 		frequent = append(frequent, group(query("BEGIN"), draws, query(end)),
 			group(bind("begin"), execute, sync, draws, bind("commit"), execute, sync),
-			group(parse("", "BEGIN"), bind(""), execute, bind("a"), execute, parse("", end), bind(""), describe, execute, sync),
+			group(parse("", "BEGIN"), bind(""), execute, bind("a"), execute, parse("", end),
+				bind(""), describe, execute, sync),
 			group(bind("begin"), execute, bind("a"), execute, bind("commit"), execute, bind("a"), execute, sync),
-			query("START TRANSACTION"), query(end), group(bind("commit"), execute), group(bind("begin"), describe, execute, sync))
+			query("START TRANSACTION"), query(end), group(bind("commit"), execute),
+			group(bind("begin"), describe, execute, sync))
 	}
 
 	// Vary the sequence name in Query and Bind messages. Some variants send Parse again for each call.
@@ -226,7 +228,8 @@ func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			group(parse("", "SELECT nextval($1)"), named("", n), describe, execute, sync),
 			group(unnamed, bind(""), describe, execute, sync),
 			group(parse("", "SELECT nextval('a')"), bind(""), execute, sync),
-			group(parse("", "SELECT nextval('a')"), bind(""), execute, parse("", "SELECT nextval('a')"), bind(""), execute),
+			group(parse("", "SELECT nextval('a')"), bind(""), execute,
+				parse("", "SELECT nextval('a')"), bind(""), execute),
 			bytes.Repeat(group(parse("", "SELECT nextval('c')"), bind("", 1), describe, execute, sync), 1+r.IntN(20)),
 			group(parse("", "SELECT nextval('c') FROM generate_series(1, 3)"), bind(""), execute, sync))
 	}
@@ -247,9 +250,12 @@ func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		query("/* 'a' */ SELECT nextval('a')"), query("SELECT nextval('a'), 1"),
 		query("SELECT 1, nextval('a')"), query("SELECT nextval('small'), nextval('a')"),
 		query("BEGIN"), query("COMMIT"), query("ROLLBACK"), query("SELECT nextval('small')"),
-		query("SET LOCAL search_path = x, public"), query("SET LOCAL application_name = 'local'"), query("SAVEPOINT s"), query("COMMIT AND CHAIN"),
-		query("DECLARE k CURSOR FOR SELECT 1"), query("SET default_transaction_read_only = on"), query("RESET default_transaction_read_only"),
-		query("SHOW transaction_read_only"), query("CREATE TABLE IF NOT EXISTS t (i int)"), query("DROP TABLE IF EXISTS t"),
+		query("SET LOCAL search_path = x, public"), query("SET LOCAL application_name = 'local'"),
+		query("SAVEPOINT s"), query("COMMIT AND CHAIN"),
+		query("DECLARE k CURSOR FOR SELECT 1"), query("SET default_transaction_read_only = on"),
+		query("RESET default_transaction_read_only"),
+		query("SHOW transaction_read_only"), query("CREATE TABLE IF NOT EXISTS t (i int)"),
+		query("DROP TABLE IF EXISTS t"),
 		query("SELECT currval('a'), lastval()"),
 		group(bind("small"), describe, execute, sync), group(bind("small"), execute),
 		query("SET search_path = public"),

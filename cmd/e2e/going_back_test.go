@@ -91,7 +91,8 @@ func goBack(s *archiveSite, old string, steps []manual.Block, archived bool) {
 
 	// enter runs commands of the manual on the first node, on which a binary is installed.
 	enter := func(binary string, commands ...string) {
-		here := strings.NewReplacer("/usr/bin/seqd", `"$BIN"`, "sudo seqd backup", `"$BIN" backup --node `+s.nodes[0].peer,
+		here := strings.NewReplacer("/usr/bin/seqd", `"$BIN"`,
+			"sudo seqd backup", `"$BIN" backup --node `+s.nodes[0].peer,
 			"sudo seqd", `"$BIN"`, "/var/backups/", "")
 		runScript(t, dir, here.Replace(strings.Join(commands, "\n")), "BIN="+binary)
 	}

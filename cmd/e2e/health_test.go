@@ -65,7 +65,8 @@ func TestHealth(t *testing.T) {
 
 	must.OK(t, json.Unmarshal([]byte(out), &status))
 	n := status.Nodes
-	if status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release+n[2].Release == "" {
+	if status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) ||
+		n[0].State != "down" || n[1].Release+n[2].Release == "" {
 		t.Errorf("cluster status --json does not describe the unavailable cluster as expected:\n%s", out)
 	}
 }

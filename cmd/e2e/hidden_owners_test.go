@@ -72,7 +72,8 @@ func TestHiddenSocketOwners(t *testing.T) {
 		body, err := io.ReadAll(response.Body)
 		must.OK(t, errors.Join(err, response.Body.Close()))
 
-		explained := strings.Contains(string(body), "because this system hides") && strings.Contains(string(body), remedy)
+		explained := strings.Contains(string(body), "because this system hides") &&
+			strings.Contains(string(body), remedy)
 		if response.StatusCode != http.StatusForbidden || !explained {
 			t.Errorf("%s: got %s, want a refusal with the cause and a remedy:\n%s", path, response.Status, body)
 		}

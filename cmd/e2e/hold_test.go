@@ -48,7 +48,10 @@ func TestHoldInCluster(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
-	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		DataDir: t.TempDir(),
+		Args:    []string{"--admin-listen", "127.0.0.1:0"},
+	})
 	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s; CREATE SEQUENCE cached WITH (order = node, offline = '2s')", "[]")
 	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
 	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--skip=0", "--yes")
@@ -96,7 +99,10 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
-	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		DataDir: t.TempDir(),
+		Args:    []string{"--admin-listen", "127.0.0.1:0"},
+	})
 	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s", "[]")
 	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
 	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes")
@@ -173,7 +179,10 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	node := ports.AddrForTest(t)
 	backup := filepath.Join(t.TempDir(), "backup")
 	data := filepath.Join(t.TempDir(), "data")
-	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node, "--admin-listen", ports.AddrForTest(t)}})
+	s := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: t.TempDir(),
+		Args:    []string{"--cluster-listen", node, "--admin-listen", ports.AddrForTest(t)},
+	})
 	wantOutcome(t, s.DSN(), "CREATE SEQUENCE s; CREATE TABLE t AS SELECT generate_series(1, 3)", "[]")
 	unwritable, err := os.Open(os.DevNull)
 	must.OK(t, err)

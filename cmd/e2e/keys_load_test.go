@@ -70,7 +70,8 @@ func (c keyClient) start(sql string) <-chan string {
 }
 
 func (c keyClient) load(rows io.Reader) string {
-	_, err := c.PgConn().CopyFrom(c.T.Context(), rows, "COPY public.sequence_keys (sequence, key, last_value) FROM stdin")
+	_, err := c.PgConn().CopyFrom(c.T.Context(), rows,
+		"COPY public.sequence_keys (sequence, key, last_value) FROM stdin")
 	return keyError(err)
 }
 
@@ -114,7 +115,8 @@ func TestDumpFillsKeyMemory(t *testing.T) {
 	c.expect("SELECT count(*), sum(last_value) FROM sequence_keys", "[[4700 32900]]")
 	load(keyRows(6000), "Earlier rows of this COPY have been committed", "later,live,s")
 
-	c.expect("DELETE FROM sequence_keys WHERE key < lpad('1000', 207, '0'); CREATE ROLE app; GRANT UPDATE ON s TO app", "[]")
+	c.expect("DELETE FROM sequence_keys WHERE key < lpad('1000', 207, '0'); CREATE ROLE app; GRANT UPDATE ON s TO app",
+		"[]")
 	c.expect("SET ROLE app", "[]")
 	load(keyRows(900), "--key-memory", "later,live,s") // Only a superuser's load can use the reserve.
 }

@@ -71,7 +71,9 @@ func randomKeyedCalls(rng *rand.Rand) []*pgx.QueuedQuery {
 }
 
 // sendKeyedCalls sends pipelines of the given depth. It returns the values before the first error, and its SQLSTATE.
-func sendKeyedCalls(t *testing.T, conn *sqltest.Conn, calls []*pgx.QueuedQuery, depth int) (values []int64, code string) {
+func sendKeyedCalls(
+	t *testing.T, conn *sqltest.Conn, calls []*pgx.QueuedQuery, depth int,
+) (values []int64, code string) {
 	collect := func(row pgx.Row) error {
 		var value int64
 		if err := row.Scan(&value); err != nil {

@@ -18,7 +18,8 @@ import (
 
 // keysStatements returns the statements in the SQL blocks of a section of docs/keys.md.
 func keysStatements(t *testing.T, heading string) (statements []string) {
-	for _, m := range regexp.MustCompile(`-- in .*\n([^;]*);`).FindAllStringSubmatch(manual.Section(t, "docs/keys.md", heading), -1) {
+	for _, m := range regexp.MustCompile(`-- in .*\n([^;]*);`).
+		FindAllStringSubmatch(manual.Section(t, "docs/keys.md", heading), -1) {
 		statements = append(statements, m[1])
 	}
 	return statements
@@ -46,7 +47,8 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	shop := postgresWithKeys(t).DSN("postgres")
 	app := sqltest.Connect(t, shop)
 	node := ports.AddrForTest(t)
-	seqd := sqltest.Connect(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
+	seqd := sqltest.Connect(t,
+		seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
 
 	keyOf := func(id string) string { return map[bool]string{true: "kept", false: "lost"}[id < "x"] }
 	number := func(id string) int64 { return sqltest.Column[int64](seqd, allocate, keyOf(id), id)[0] }

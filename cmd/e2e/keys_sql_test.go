@@ -82,7 +82,8 @@ func TestDumpKeys(t *testing.T) {
 	want := sql(servers["postgres"], "postgres", "-c", keysDigest)
 	schema := func(server string) string {
 		// seqd announces keys in a comment, or else in a label.
-		return whoDumped.ReplaceAllString(clientRun(t, servers[server], dump, "--schema-only", "--no-comments", "--no-security-labels", "postgres"), "")
+		return whoDumped.ReplaceAllString(clientRun(t, servers[server], dump, "--schema-only",
+			"--no-comments", "--no-security-labels", "postgres"), "")
 	}
 	if want, got := schema("postgres"), schema("seqd"); want != got {
 		t.Errorf("pg_dump --schema-only differs between PostgreSQL and seqd: %s", firstDifference(want, got))
@@ -107,7 +108,8 @@ func TestDumpKeys(t *testing.T) {
 				}
 
 				if got := sql(addr, "copy", "-c", keysDigest); got != want {
-					t.Errorf("the keys differ after a restore with %s from %s to %s: %s", way, from, to, firstDifference(want, got))
+					t.Errorf("the keys differ after a restore with %s from %s to %s: %s",
+						way, from, to, firstDifference(want, got))
 				}
 
 				t.Logf("restored from %s to %s with %s", from, to, way)
@@ -125,7 +127,9 @@ func TestDumpKeys(t *testing.T) {
 	}
 
 	for command, shows := range map[string]string{
-		`\dx+ seqd_keys`: `function "Ids".nextvals(regclass,text[])`, `\d+ "Ids".sequence_keys`: "last_value|bigint||not null", `\df seqd.*keys`: "skip bigint DEFAULT 0",
+		`\dx+ seqd_keys`:          `function "Ids".nextvals(regclass,text[])`,
+		`\d+ "Ids".sequence_keys`: "last_value|bigint||not null",
+		`\df seqd.*keys`:          "skip bigint DEFAULT 0",
 	} {
 		if got := sql(servers["seqd"], "postgres", "-c", command); !strings.Contains(got, shows) {
 			t.Errorf("%s does not show %q:\n%s", command, shows, got)
@@ -147,7 +151,8 @@ func TestGaplessNumbers(t *testing.T) {
 	numberDocuments(t, application, seqd)
 
 	_, port, _ := net.SplitHostPort(pg.Addr())
-	here := strings.NewReplacer("5432", port, "5433", fmt.Sprint(s.Port()), "seqd.sql", filepath.Join(t.TempDir(), "seqd.sql"))
+	here := strings.NewReplacer("5432", port, "5433", fmt.Sprint(s.Port()),
+		"seqd.sql", filepath.Join(t.TempDir(), "seqd.sql"))
 	move := manual.Section(t, "examples/seqd_keys/README.md", "Moving to PostgreSQL")
 	for _, command := range manual.Blocks(move)[0].Commands {
 		words := strings.Fields(here.Replace(command))
@@ -156,7 +161,9 @@ func TestGaplessNumbers(t *testing.T) {
 	}
 
 	var next, repeated int64
-	must.OK(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'tenant 1'), nextval('invoices', 'tenant 0', 'document 4')").Scan(&next, &repeated))
+	must.OK(t, application.QueryRow(t.Context(),
+		"SELECT nextval('invoices', 'tenant 1'), nextval('invoices', 'tenant 0', 'document 4')").
+		Scan(&next, &repeated))
 	if next != 1006 || repeated != 1001 {
 		t.Errorf("PostgreSQL continues with %d and repeats %d, want 1006 and 1001", next, repeated)
 	}
@@ -196,7 +203,8 @@ func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
 		number(d.ID, d.Key, true)
 	}
 
-	numbers := sqltest.Value[string](application, "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents")
+	numbers := sqltest.Value[string](application,
+		"SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents")
 	if numbers != "012345012345" {
 		t.Errorf("the document numbers, as offsets from START, are %s, want 012345012345", numbers)
 	}
@@ -207,7 +215,9 @@ func TestKeyChangesAreBounded(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 
-	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})
+	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{
+		"--table-memory", "1MiB", "--statement-memory", "1MiB",
+	}})
 	conn := sqltest.Connect(t, server.DSN())
 	run := func(sql, want string) {
 		t.Helper()

@@ -42,11 +42,17 @@ func TestLoad(t *testing.T) {
 	}
 
 	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-c", "CREATE DATABASE shop"))
-	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d", "shop", "-f", "testdata/psql/application.sql"))
+	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1",
+		"-d", "shop", "-f", "testdata/psql/application.sql"))
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	for name, args := range map[string][]string{
-		"plain": nil, "inserts": {"--inserts"}, "clean": {"-C", "--clean", "--if-exists"}, "custom": {"-Fc"}, "tar": {"-Ft"}, "folder": {"-Fd"},
+		"plain":   nil,
+		"inserts": {"--inserts"},
+		"clean":   {"-C", "--clean", "--if-exists"},
+		"custom":  {"-Fc"},
+		"tar":     {"-Ft"},
+		"folder":  {"-Fd"},
 	} {
 		silent(clientRun(t, pg, dump, append(args, "-f", file(name), "shop")...))
 	}
@@ -62,7 +68,8 @@ func TestLoad(t *testing.T) {
 
 	psqlArgs := []string{"-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d"}
 	fresh := func() {
-		_ = clientRun(t, seqd, psql, "-X", "-q", "-d", "postgres", "-c", "DROP DATABASE IF EXISTS shop", "-c", "CREATE DATABASE shop")
+		_ = clientRun(t, seqd, psql, "-X", "-q", "-d", "postgres", "-c", "DROP DATABASE IF EXISTS shop",
+			"-c", "CREATE DATABASE shop")
 	}
 
 	// If the roles do not exist, everything except owners and privileges is loaded.
@@ -91,7 +98,8 @@ func TestLoad(t *testing.T) {
 		{"pg_restore", restore, []string{"-e", "-d", "shop", file("custom")}},
 		{"pg_restore -1", restore, []string{"-1", "-d", "shop", file("tar")}},
 		{"pg_restore -j", restore, []string{"-e", "-j", "3", "-d", "shop", file("folder")}},
-		{"pg_restore --clean", restore, []string{"-e", "--clean", "--if-exists", "-d", "postgres", "-C", file("custom")}},
+		{"pg_restore --clean", restore,
+			[]string{"-e", "--clean", "--if-exists", "-d", "postgres", "-C", file("custom")}},
 	} {
 		fresh()
 		out := clientRun(t, seqd, c.program, c.args...)
@@ -118,8 +126,10 @@ func TestSkipOnlyInDumpMode(t *testing.T) {
 	_, seqd := ownServers(t)
 	const create = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int);\n"
 
-	out := clientRunAs(t, seqd, "postgres", create+"SET check_function_bodies = off;\n"+create+create, psql, "-X", "-d", "postgres")
-	if !strings.Contains(out, "ERROR:  seqd does not support CREATE AGGREGATE") || strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
+	out := clientRunAs(t, seqd, "postgres", create+"SET check_function_bodies = off;\n"+create+create,
+		psql, "-X", "-d", "postgres")
+	if !strings.Contains(out, "ERROR:  seqd does not support CREATE AGGREGATE") ||
+		strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
 		t.Error(out)
 	}
 }

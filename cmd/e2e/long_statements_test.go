@@ -36,7 +36,8 @@ func TestLongStatementsYield(t *testing.T) {
 
 	waits := make(chan error, 1)
 	go func() {
-		_, err := allocator.Conn.Exec(soon, "SELECT count(nextval('b')) FROM (SELECT count(*) FROM generate_series(1, 300000)) x")
+		_, err := allocator.Conn.Exec(soon,
+			"SELECT count(nextval('b')) FROM (SELECT count(*) FROM generate_series(1, 300000)) x")
 		waits <- err
 	}()
 

@@ -48,8 +48,13 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 	base := "postgres://postgres@" + server.Addr()
 	place := "host=" + host + " port=" + port
 	mistyped := []string{
-		place + " dbname= password=" + secret, place + " user= sslpassword=" + secret, place + " password=x " + secret + "=y",
-		place + " timezone= password=" + secret, "password=x " + secret + "=y", base + "/shop&password=" + secret, base + "/shop?password=x&" + secret,
+		place + " dbname= password=" + secret,
+		place + " user= sslpassword=" + secret,
+		place + " password=x " + secret + "=y",
+		place + " timezone= password=" + secret,
+		"password=x " + secret + "=y",
+		base + "/shop&password=" + secret,
+		base + "/shop?password=x&" + secret,
 	}
 
 	for _, dsn := range testskip.Cases(t, mistyped[:2], mistyped) {
@@ -70,8 +75,9 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 	file := filepath.Join(dir, "seqd.yaml")
 	misplaced := []string{"postgres://me:x," + secret + "@" + server.Addr() + "/shop", place + " password=x," + secret}
 	for _, dsn := range testskip.Cases(t, misplaced[:1], misplaced) {
-		for line := range strings.SplitSeq("DSN;doctor --widen DSN;doctor --print-grants DSN;doctor --skip DSN;doctor --prometheus-file DSN;"+
-			"health --node DSN;bench --show DSN;bench --clients DSN;backup DSN;restore DSN;sync DSN;--config DSN;--log-level DSN", ";") {
+		for line := range strings.SplitSeq(
+			"DSN;doctor --widen DSN;doctor --print-grants DSN;doctor --skip DSN;doctor --prometheus-file DSN;"+
+				"health --node DSN;bench --show DSN;bench --clients DSN;backup DSN;restore DSN;sync DSN;--config DSN;--log-level DSN", ";") {
 			args := strings.Fields(line)
 			args[len(args)-1] = dsn
 			if seqd(none, args...) {

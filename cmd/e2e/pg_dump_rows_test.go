@@ -59,7 +59,8 @@ func TestDumpRows(t *testing.T) {
 			}
 
 			if got := all(to, kind); got != want {
-				t.Errorf("the dump differs after a %s restore from %s to %s: %s", kind, from, to, firstDifference(want, got))
+				t.Errorf("the dump differs after a %s restore from %s to %s: %s",
+					kind, from, to, firstDifference(want, got))
 			}
 		}
 	}

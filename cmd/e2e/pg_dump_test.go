@@ -22,7 +22,8 @@ var dumped = [][]string{
 	{"--schema-only", "--no-owner", "--no-acl", "--no-comments", "postgres"},
 	{"--data-only", "--inserts", "postgres"},
 	{"-n", "sales", "--column-inserts", "postgres"},
-	{"-N", "sales", "-T", "s*", "--quote-all-identifiers", "--section=pre-data", "-t", "ids", "-t", "*.big", "postgres"},
+	{"-N", "sales", "-T", "s*", "--quote-all-identifiers", "--section=pre-data",
+		"-t", "ids", "-t", "*.big", "postgres"},
 	{"-t", "s*", "-t", "sales.s", "--use-set-session-authorization", "postgres"},
 	{"--strict-names", "-t", "nothere", "postgres"},
 	{"Other Db"},
@@ -106,14 +107,16 @@ func TestPgRestore(t *testing.T) {
 	for who, addr := range map[string]string{"PostgreSQL": pg, "seqd": seqd} {
 		out := clientRun(t, addr, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", file("all.sql"))
 		if !strings.Contains(out, `role "postgres" already exists`) || strings.Count(out, "ERROR") != 1 {
-			t.Errorf("%s: loading pg_dumpall's output: want only the error that role postgres exists, got\n%s", who, out)
+			t.Errorf("%s: loading pg_dumpall's output: want only the error that role postgres exists, got\n%s",
+				who, out)
 		}
 		if got := everything(addr); got != want {
 			t.Errorf("%s: pg_dumpall differs from the dump that was loaded: %s", who, firstDifference(want, got))
 		}
 
 		for _, kind := range []string{"custom", "folder"} {
-			args := []string{"-X", "-q", "-d", "template1", "-c", "DROP DATABASE IF EXISTS again", "-c", "CREATE DATABASE again TEMPLATE template0"}
+			args := []string{"-X", "-q", "-d", "template1", "-c", "DROP DATABASE IF EXISTS again",
+				"-c", "CREATE DATABASE again TEMPLATE template0"}
 			_ = clientRun(t, addr, psql, args...)
 			jobs := "1"
 			if kind == "folder" {
@@ -142,7 +145,8 @@ func firstDifference(want, got string) string {
 	g := strings.Split(got, "\n")
 	for i := range w {
 		if i >= len(g) || w[i] != g[i] {
-			return fmt.Sprintf("line %d of %d, %d\n  %s\n  %s", i+1, len(w), len(g), w[i], strings.Join(g[i:min(i+1, len(g))], ""))
+			return fmt.Sprintf("line %d of %d, %d\n  %s\n  %s",
+				i+1, len(w), len(g), w[i], strings.Join(g[i:min(i+1, len(g))], ""))
 		}
 	}
 

@@ -100,7 +100,9 @@ func (w *rowWorkload) transaction(ctx context.Context, conn *pgx.Conn, random *r
 	}
 
 	if random.IntN(20) == 0 {
-		steps = append(steps, fmt.Sprintf("INSERT INTO large SELECT %d, n, repeat('x', 1000) FROM generate_series(1, %d) n", tx, manyRows))
+		steps = append(steps,
+			fmt.Sprintf("INSERT INTO large SELECT %d, n, repeat('x', 1000) FROM generate_series(1, %d) n",
+				tx, manyRows))
 	}
 	if random.IntN(10) == 0 { // Locking in a different order from other clients can cause a deadlock.
 		random.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
@@ -168,7 +170,8 @@ func (w *rowWorkload) checkServer(t testing.TB, dsn string) (state string) {
 	conn := sqltest.Connect(t, dsn)
 	defer conn.Close()
 
-	rows, err := conn.Query(t.Context(), `SELECT m.tx, count(*), (SELECT count(*) FROM large l WHERE l.tx = m.tx) FROM moves m GROUP BY m.tx`)
+	rows, err := conn.Query(t.Context(),
+		`SELECT m.tx, count(*), (SELECT count(*) FROM large l WHERE l.tx = m.tx) FROM moves m GROUP BY m.tx`)
 	must.OK(t, err)
 	there := map[int64]bool{}
 	var tx, parts, large int64
@@ -176,7 +179,8 @@ func (w *rowWorkload) checkServer(t testing.TB, dsn string) (state string) {
 	_, err = pgx.ForEachRow(rows, []any{&tx, &parts, &large}, func() error {
 		there[tx] = true
 		if parts != 2 || (large != 0 && large != manyRows) {
-			t.Errorf("transaction %x is not atomic: it has %d rows in moves (want 2) and %d in large (want all or none)", tx, parts, large)
+			t.Errorf("transaction %x is not atomic: it has %d rows in moves (want 2) and %d in large (want all or none)",
+				tx, parts, large)
 		}
 		return nil
 	})
@@ -204,7 +208,8 @@ func (w *rowWorkload) checkServer(t testing.TB, dsn string) (state string) {
 		}
 	}
 
-	must.OK(t, conn.QueryRow(t.Context(), `SELECT concat((SELECT string_agg(concat(p), ' ' ORDER BY id) FROM parents p), (SELECT md5(string_agg(concat(m), ' ' ORDER BY tx, part)) FROM moves m),
+	must.OK(t, conn.QueryRow(t.Context(),
+		`SELECT concat((SELECT string_agg(concat(p), ' ' ORDER BY id) FROM parents p), (SELECT md5(string_agg(concat(m), ' ' ORDER BY tx, part)) FROM moves m),
 		(SELECT md5(string_agg(concat(c), ' ' ORDER BY slot)) FROM claims c), (SELECT concat(count(*), ' ', sum(tx)) FROM large), (SELECT string_agg(concat(c), ' ' ORDER BY client) FROM counters c))`).Scan(&state))
 	return state
 }

@@ -27,8 +27,15 @@ func TestSecondClusterStops(t *testing.T) {
 	admin := ports.AddrForTest(t)
 	first := t.TempDir()
 	peer := ports.AddrForTest(t)
-	a := seqdserver.ForTest(t, seqdserver.Options{DataDir: first, Listen: ports.AddrForTest(t), Args: []string{"--admin-listen", admin, "--cluster-listen", peer}})
-	b := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", ports.AddrForTest(t), "--join", peer}})
+	a := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: first,
+		Listen:  ports.AddrForTest(t),
+		Args:    []string{"--admin-listen", admin, "--cluster-listen", peer},
+	})
+	b := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: t.TempDir(),
+		Args:    []string{"--cluster-listen", ports.AddrForTest(t), "--join", peer},
+	})
 	must.OK(t, errors.Join(b.Kill9(), a.Kill9(), os.RemoveAll(first), a.Restart()))
 
 	conn := sqltest.Connect(t, a.DSN())

@@ -42,7 +42,9 @@ func TestHarmlessSignals(t *testing.T) {
 			}
 
 			_ = stderr.Close()
-			for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTERM} {
+			for _, sig := range []syscall.Signal{
+				syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTERM,
+			} {
 				if err := cmd.Process.Signal(sig); err != nil {
 					t.Errorf("%v: %v", sig, err)
 				}

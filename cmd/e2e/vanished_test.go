@@ -30,7 +30,8 @@ func TestVanishedClient(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = server.Kill9() })
 
-	client := exec.Command("ip", append(lab.Prefix(1)[1:], psql, "-X", "-At", "-h", lab.Addr(0), "-p", "5433", "-U", "postgres")...)
+	client := exec.Command("ip", append(lab.Prefix(1)[1:], psql, "-X", "-At",
+		"-h", lab.Addr(0), "-p", "5433", "-U", "postgres")...)
 	client.Env = append(os.Environ(), "PGOPTIONS=-c tcp_user_timeout=3000")
 
 	input, err := client.StdinPipe()
@@ -50,7 +51,8 @@ func TestVanishedClient(t *testing.T) {
 		_ = client.Wait()
 	})
 
-	_, err = io.WriteString(input, "SHOW tcp_user_timeout;\nBEGIN;\nSELECT pg_advisory_xact_lock(1);\n\\echo locked\nSELECT pg_sleep(1);\n")
+	_, err = io.WriteString(input,
+		"SHOW tcp_user_timeout;\nBEGIN;\nSELECT pg_advisory_xact_lock(1);\n\\echo locked\nSELECT pg_sleep(1);\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +77,8 @@ func TestVanishedClient(t *testing.T) {
 	}
 
 	began := time.Now()
-	out := clientRun(t, lab.Addr(0)+":5433", psql, "-X", "-At", "-d", "postgres", "-c", "SET lock_timeout = '30s'", "-c", "SELECT 'mine' FROM pg_advisory_lock(1)")
+	out := clientRun(t, lab.Addr(0)+":5433", psql, "-X", "-At", "-d", "postgres",
+		"-c", "SET lock_timeout = '30s'", "-c", "SELECT 'mine' FROM pg_advisory_lock(1)")
 	if !strings.Contains(out, "mine") {
 		t.Errorf("could not acquire the lock that the unreachable client held: %s", out)
 	}

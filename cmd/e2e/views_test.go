@@ -23,7 +23,9 @@ func TestViewsInDumps(t *testing.T) {
 	}
 
 	all := func(addr, database string) string {
-		described := run(addr, database, marked([]string{`\d`, `\dv+`, `\d z_open`, `\d+ public.*`, `\dp`, `\sv z_open`, `TABLE best;`, `TABLE days;`}))
+		described := run(addr, database, marked([]string{
+			`\d`, `\dv+`, `\d z_open`, `\d+ public.*`, `\dp`, `\sv z_open`, `TABLE best;`, `TABLE days;`,
+		}))
 		return described + whoDumped.ReplaceAllString(clientRun(t, addr, dump, database), "")
 	}
 
@@ -56,9 +58,11 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 		t.Fatal(out)
 	}
 
-	text := clientRun(t, pg, pgserver.Program(t, "pg_dump"), "postgres") + "CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
+	text := clientRun(t, pg, pgserver.Program(t, "pg_dump"), "postgres") +
+		"CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
 	out := clientRunAs(t, seqd, "postgres", text, psql, "-Xq")
-	if strings.Contains(out, "ERROR") || !strings.Contains(out, "views that depend on missing objects or features are skipped") {
+	if strings.Contains(out, "ERROR") ||
+		!strings.Contains(out, "views that depend on missing objects or features are skipped") {
 		t.Error(out)
 	}
 
@@ -89,7 +93,8 @@ func TestViewsAreBounded(t *testing.T) {
 			script += fmt.Sprintf("CREATE VIEW v%d AS %s;", i+1, fmt.Sprintf(c.query, fmt.Sprint("v", i)))
 		}
 
-		got := clientRunAs(t, seqd, "postgres", script+c.statement+"; ROLLBACK", psql, "-XAtq", "-v", "VERBOSITY=sqlstate")
+		got := clientRunAs(t, seqd, "postgres", script+c.statement+"; ROLLBACK", psql,
+			"-XAtq", "-v", "VERBOSITY=sqlstate")
 		if got != c.want+"\n" {
 			t.Errorf("%s on nested views defined as %s: unexpected result %s", c.statement, c.query, got)
 		}

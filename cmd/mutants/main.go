@@ -32,7 +32,8 @@ var (
 	control = flag.Bool("control", true, "first check that each package's tests pass without a fault")
 	also    = flag.Bool("also", true, "run the tests that the Also lines name")
 	only    = flag.String("run", "", "run only these tests of the faulty package (a regular expression)")
-	limit   = flag.Duration("timeout", time.Minute, "the time within which a package's own tests must fail, unless they take over half of it without a fault")
+	limit   = flag.Duration("timeout", time.Minute,
+		"the time within which a package's own tests must fail, unless they take over half of it without a fault")
 )
 
 // controlTimeout limits the run of a package's tests without a fault.

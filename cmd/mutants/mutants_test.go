@@ -29,12 +29,14 @@ func TestPatches(t *testing.T) {
 		header = "A fault.\n\n--- a/p/f.go\n+++ b/p/f.go\n@@ -90,3 +90,3 @@\n"
 	)
 	for _, c := range []struct{ name, patch, want string }{
-		{"line numbers are ignored", header + " var a = 1\n\n-var b = 2\n+var b = 3\n", "var a = 1\n\nvar b = 3\nvar c"},
+		{"line numbers are ignored", header + " var a = 1\n\n-var b = 2\n+var b = 3\n",
+			"var a = 1\n\nvar b = 3\nvar c"},
 		{"hunks accumulate", header + "-var a = 1\n+var a = 0\n@@\n-var b = 2\n", "var a = 0\n\nvar c"},
 		{"the source has changed", header + "-var a = 7\n", "exactly once"},
 		{"only whole lines match", header + "-a = 1\n", "exactly once"},
 		{"the place is ambiguous", header + "-var c = 2\n", "exactly once"},
-		{"no description", strings.TrimPrefix(header, "A fault.\n\n") + "-var a = 1\n", "must begin with a description"},
+		{"no description", strings.TrimPrefix(header, "A fault.\n\n") + "-var a = 1\n",
+			"must begin with a description"},
 		{"no diff", "A fault.\n", "changes nothing"},
 		{"another package", strings.ReplaceAll(header, "p/f.go", "q/f.go"), "not a source file"},
 		{"a test file", strings.ReplaceAll(header, "f.go", "f_test.go"), "not a source file"},
@@ -77,9 +79,11 @@ func TestVerdicts(t *testing.T) {
 		{"pass", "PASS\n", nil, result{verdict: missed}},
 		{"failure", failure, exit, result{verdict: caught, detail: "TestA/b: a_test.go:7: got 1, want 2"}},
 		{"panic", "panic: index out of range\n", exit, result{verdict: caught, detail: "panic: index out of range"}},
-		{"failure, then a hang", failure + "panic: test timed out after 1m0s\n\trunning tests:\n\t\tTestC (59s)\n\n", exit,
+		{"failure, then a hang",
+			failure + "panic: test timed out after 1m0s\n\trunning tests:\n\t\tTestC (59s)\n\n", exit,
 			result{verdict: hung, detail: "running tests: TestC (59s)"}},
-		{"misspelled test", "testing: warning: no tests to run\nPASS\n", nil, result{verdict: broken, detail: "no test has this name"}},
+		{"misspelled test", "testing: warning: no tests to run\nPASS\n", nil,
+			result{verdict: broken, detail: "no test has this name"}},
 		{"killed", "", exit, result{verdict: broken, detail: "the tests ended without a message: exit status 1\n"}},
 	} {
 		if got := judge(c.out, c.exit); got != c.want {

@@ -75,7 +75,8 @@ func (s suite) run(files map[string]string, only string, timeout time.Duration) 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
 
-	cmd := exec.CommandContext(ctx, binary, append(args, "-test.failfast", "-test.parallel=8", "-test.timeout", timeout.String())...)
+	cmd := exec.CommandContext(ctx, binary,
+		append(args, "-test.failfast", "-test.parallel=8", "-test.timeout", timeout.String())...)
 	cmd.Dir, cmd.Env = s.pkg, append(os.Environ(), append(env, "TMPDIR="+dir)...)
 	began := time.Now()
 	out, err := cmd.CombinedOutput()
@@ -106,7 +107,8 @@ func (s suite) build(dir string, files map[string]string) (binary string, err er
 		return "", err
 	}
 
-	out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./"+s.pkg).CombinedOutput()
+	out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay,
+		"-o", binary, "./"+s.pkg).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("the build failed: %w\n%s", err, out)
 	}

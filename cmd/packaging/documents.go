@@ -26,9 +26,13 @@ var copies = []struct{ pattern, to string }{
 	{"examples/monitoring/*", "doc/seqd/monitoring"},
 	{"examples/kubernetes/*", "doc/seqd/kubernetes"},
 	{"examples/compose/*", "doc/seqd/compose"},
-	{"examples/go/pool.go", "doc/seqd/examples"}, {"examples/go/cache.go", "doc/seqd/examples"},
-	{"examples/python/ids.py", "doc/seqd/examples"}, {"examples/python/orders_*.py", "doc/seqd/examples"},
-	{"examples/java/*", "doc/seqd/examples"}, {"examples/node/*", "doc/seqd/examples"}, {"examples/ruby/*", "doc/seqd/examples"},
+	{"examples/go/pool.go", "doc/seqd/examples"},
+	{"examples/go/cache.go", "doc/seqd/examples"},
+	{"examples/python/ids.py", "doc/seqd/examples"},
+	{"examples/python/orders_*.py", "doc/seqd/examples"},
+	{"examples/java/*", "doc/seqd/examples"},
+	{"examples/node/*", "doc/seqd/examples"},
+	{"examples/ruby/*", "doc/seqd/examples"},
 }
 
 // documents returns the manual and the examples of a source tree, with paths under the directory share.

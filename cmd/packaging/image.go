@@ -107,7 +107,9 @@ func imageFiles(program, tools []byte) ([]artifact.File, error) {
 		{Path: "tmp", Mode: shared},
 	}
 
-	for _, name := range []string{"local/bin/docker-entrypoint.sh", "bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh"} {
+	for _, name := range []string{
+		"local/bin/docker-entrypoint.sh", "bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh",
+	} {
 		files = append(files, artifact.File{Path: "usr/" + name, Link: "/" + toolsPath})
 	}
 

@@ -41,7 +41,8 @@ func thirdPartyLicenses(programs ...[]byte) ([]byte, error) {
 		return nil, err
 	}
 
-	list, err := goCommand(append([]string{"list", "-m", "-f", "{{.Path}}\t{{.Version}}\t{{.Dir}}"}, slices.Sorted(maps.Keys(versions))...)...)
+	list, err := goCommand(append([]string{"list", "-m", "-f", "{{.Path}}\t{{.Version}}\t{{.Dir}}"},
+		slices.Sorted(maps.Keys(versions))...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,8 @@ func thirdPartyLicenses(programs ...[]byte) ([]byte, error) {
 	for line := range strings.Lines(list) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if len(f) != 3 || f[1] != versions[f[0]] || f[2] == "" {
-			return nil, fmt.Errorf("the source of module %s %s is not available; check go.mod and run go mod download", f[0], versions[f[0]])
+			return nil, fmt.Errorf("the source of module %s %s is not available; check go.mod and run go mod download",
+				f[0], versions[f[0]])
 		}
 		if err := appendModule(text, f[0]+" "+f[1], os.DirFS(f[2])); err != nil {
 			return nil, err
@@ -109,5 +111,6 @@ func appendLicense(text *bytes.Buffer, name string, source fs.FS, file string) e
 
 // licenseEntry formats one entry of thirdPartyFile.
 func licenseEntry(name, file, content string) string {
-	return fmt.Sprintf("\n%s\n%s (%s)\n%[1]s\n\n%[4]s\n", strings.Repeat("=", 79), name, file, strings.TrimRight(content, "\r\n"))
+	return fmt.Sprintf("\n%s\n%s (%s)\n%[1]s\n\n%[4]s\n",
+		strings.Repeat("=", 79), name, file, strings.TrimRight(content, "\r\n"))
 }

@@ -15,7 +15,12 @@ import (
 // or files of a PostgreSQL client, or seqd's settings.
 func TestTestsIgnoreTheirCaller(t *testing.T) {
 	const isolation = module + "/cmd/e2e/harness/testenv"
-	readers := []string{"github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgconn", "github.com/lib/pq", "github.com/alecthomas/kong"}
+	readers := []string{
+		"github.com/jackc/pgx/v5",
+		"github.com/jackc/pgx/v5/pgconn",
+		"github.com/lib/pq",
+		"github.com/alecthomas/kong",
+	}
 
 	code := repository(t, false)
 	for dir, imports := range repository(t, true) {
@@ -61,7 +66,9 @@ func TestSwitchesAreListed(t *testing.T) {
 
 	// Separate expressions are much faster, because each begins with a literal.
 	var uses []*regexp.Regexp
-	for _, before := range []string{`Getenv\(`, `LookupEnv\(`, `envNumber\(`, `number\(t, `, `variable\(t, `, `Env += `} {
+	for _, before := range []string{
+		`Getenv\(`, `LookupEnv\(`, `envNumber\(`, `number\(t, `, `variable\(t, `, `Env += `,
+	} {
 		uses = append(uses, regexp.MustCompile(before+`"([A-Z_]+)"`))
 	}
 

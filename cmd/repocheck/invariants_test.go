@@ -50,8 +50,10 @@ func TestNoAssertionUnderApply(t *testing.T) {
 		for _, call := range from.calls {
 			name, method := callee(call)
 			for _, to := range byName[name] {
-				visible := to.dir == from.dir || (method && ast.IsExported(name) && imports[from.dir][module+"/"+to.dir])
-				fits := to.parameters < 0 || to.parameters == len(call.Args) || (len(call.Args) == 1 && to.parameters > 1 && isCall(call.Args[0]))
+				visible := to.dir == from.dir ||
+					(method && ast.IsExported(name) && imports[from.dir][module+"/"+to.dir])
+				fits := to.parameters < 0 || to.parameters == len(call.Args) ||
+					(len(call.Args) == 1 && to.parameters > 1 && isCall(call.Args[0]))
 				if visible && fits && paths[to] == "" {
 					paths[to] = paths[from] + "\n" + to.String()
 					queue = append(queue, to)

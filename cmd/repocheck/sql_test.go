@@ -11,13 +11,15 @@ import (
 )
 
 // examiners matches the source files of the commands that work on users' databases.
-var examiners = regexp.MustCompile(`^cmd/seqd/(tools/(advance|doctor|feed|seqsync|pginspect)/|(advance|doctor|feed|sync|grants)\w*\.go$)`)
+var examiners = regexp.MustCompile(
+	`^cmd/seqd/(tools/(advance|doctor|feed|seqsync|pginspect)/|(advance|doctor|feed|sync|grants)\w*\.go$)`)
 
 // TestToolsUseOneSQLLayer checks that seqd advance, doctor, sync, feed and return connect only through pgclient, which
 // accepts only pgsql.Text, and that only pgsql turns a variable into such text.
 func TestToolsUseOneSQLLayer(t *testing.T) {
 	goFiles(t, func(name string, source []byte) {
-		if !strings.HasPrefix(name, "cmd/seqd/") || strings.HasSuffix(name, "_test.go") || path.Base(path.Dir(name)) == "pgsql" {
+		if !strings.HasPrefix(name, "cmd/seqd/") || strings.HasSuffix(name, "_test.go") ||
+			path.Base(path.Dir(name)) == "pgsql" {
 			return
 		}
 
@@ -40,7 +42,8 @@ func TestToolsUseOneSQLLayer(t *testing.T) {
 func bypassesSQLLayer(n ast.Node, isExaminer bool) string {
 	switch n := n.(type) {
 	case *ast.ImportSpec:
-		if isExaminer && (strings.Contains(n.Path.Value, "/jackc/") || strings.HasPrefix(n.Path.Value, `"database/sql`)) {
+		if isExaminer &&
+			(strings.Contains(n.Path.Value, "/jackc/") || strings.HasPrefix(n.Path.Value, `"database/sql`)) {
 			return "connect through pgclient instead of importing " + n.Path.Value
 		}
 		if n.Name != nil && strings.HasSuffix(n.Path.Value, `/pgsql"`) {

@@ -16,7 +16,11 @@ const uniqueness = "engine/README.md"
 func TestWorkaroundsDescribePinnedVersions(t *testing.T) {
 	page := read(t, workarounds)
 	goMod := read(t, "go.mod")
-	for _, library := range []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt"} {
+	for _, library := range []string{
+		"github.com/hashicorp/raft",
+		"github.com/hashicorp/raft-boltdb/v2",
+		"go.etcd.io/bbolt",
+	} {
 		described := regexp.MustCompile("(?m)^- `" + regexp.QuoteMeta(library) + "` (v\\S+)$").FindStringSubmatch(page)
 		if described == nil {
 			t.Errorf("%s names no version of %s", workarounds, library)
@@ -29,7 +33,8 @@ func TestWorkaroundsDescribePinnedVersions(t *testing.T) {
 
 // pinnedVersion returns the version of a module that go.mod requires, or a description of its replacement.
 func pinnedVersion(goMod, module string) (version string) {
-	directive := regexp.MustCompile(`(?m)^\s*(?:require |replace )?\s*"?` + regexp.QuoteMeta(module) + `"?\s+(.*?)\s*(?://.*)?$`)
+	directive := regexp.MustCompile(`(?m)^\s*(?:require |replace )?\s*"?` + regexp.QuoteMeta(module) +
+		`"?\s+(.*?)\s*(?://.*)?$`)
 	for _, m := range directive.FindAllStringSubmatch(goMod, -1) {
 		if _, replacement, replaced := strings.Cut(m[1], "=>"); replaced {
 			return "replaced by" + replacement

@@ -45,7 +45,8 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 		return err
 	}
 	if !state.Decision.Proven {
-		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\nRestore this backup only with --hold.\n",
+		fmt.Fprintf(errOut,
+			"seqd: warning: the archive may lack the latest changes: %s\nRestore this backup only with --hold.\n",
 			state.Decision.Reason)
 	}
 
@@ -93,7 +94,8 @@ func warnDetached(target string, errOut io.Writer) {
 		return
 	}
 
-	fmt.Fprintf(errOut, `seqd: warning: the archive %s does not cover the new cluster, and the old cluster is not fenced.
+	fmt.Fprintf(errOut,
+		`seqd: warning: the archive %s does not cover the new cluster, and the old cluster is not fenced.
 If the new cluster replaces it, drop the table seqd_archive before you start the nodes, and they create a new archive.
 If PostgreSQL is down, remove their archive settings instead. When it is back, drop the table, because a restore from it
 would repeat values, and attach the new cluster. For a test copy, leave the table alone, and do not pass --archive.
@@ -103,7 +105,8 @@ would repeat values, and attach the new cluster. For a test copy, leave the tabl
 // printDetached prints the result of "seqd cluster detach".
 func printDetached(r peer.DetachReply, out, errOut io.Writer) error {
 	if r.Reattaches {
-		_, err := fmt.Fprintf(out, `detached from the archive %s, which was empty, so the cluster is starting a new archive there
+		_, err := fmt.Fprintf(out,
+			`detached from the archive %s, which was empty, so the cluster is starting a new archive there
 To leave that too, wait until seqd cluster status shows "attached", and repeat this command.
 `, r.Target)
 		return err
@@ -114,7 +117,8 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
 			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n",
 			r.NotClosed)
-		next = "If the data directories may have been reverted or copied, " + hold.Restore + ".\nOtherwise take a backup"
+		next = "If the data directories may have been reverted or copied, " + hold.Restore +
+			".\nOtherwise take a backup"
 	}
 
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster

@@ -15,11 +15,16 @@ import (
 )
 
 func TestRestoreOfAttachedData(t *testing.T) {
-	for phase, attached := range map[attachment.Phase]bool{attachment.Attached: true, attachment.Fenced: true, attachment.Detached: false} {
+	for phase, attached := range map[attachment.Phase]bool{
+		attachment.Attached: true,
+		attachment.Fenced:   true,
+		attachment.Detached: false,
+	} {
 		for _, detach := range []bool{false, true} {
 			var file, warnings bytes.Buffer
 			cluster := &codec.Cluster{Archive: attachment.State{Phase: phase, Target: "somewhere"}}
-			if err := codec.WriteBackup(&file, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), cluster); err != nil {
+			if err := codec.WriteBackup(&file, codec.BackupInfo{}, codec.Header{Cluster: "c"},
+				engine.NewStore(), cluster); err != nil {
 				t.Fatal(err)
 			}
 

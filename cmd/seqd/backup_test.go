@@ -67,7 +67,9 @@ func TestBackupReplacesOnlyBackups(t *testing.T) {
 		}
 	}
 
-	for path, want := range map[string]bool{filepath.Join(dir, "new"): true, stdio: true, dir: false, os.DevNull: false} {
+	for path, want := range map[string]bool{
+		filepath.Join(dir, "new"): true, stdio: true, dir: false, os.DevNull: false,
+	} {
 		if err := replaceable(path); (err == nil) != want {
 			t.Errorf("%s: %v", path, err)
 		}
@@ -83,7 +85,8 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 	path := filepath.Join(dir, "backup")
 	var content bytes.Buffer
 
-	err := errors.Join(codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}),
+	err := errors.Join(codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"},
+		engine.NewStore(), &codec.Cluster{}),
 		os.Chmod(filepath.Dir(dir), 0o755), os.Chown(dir, other, other), os.WriteFile(path, content.Bytes(), 0o600))
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +107,8 @@ func TestSyncsOfBackup(t *testing.T) {
 		-.backup.N +backup sync .`,
 		func(dir string) func() error {
 			var content bytes.Buffer
-			must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}))
+			must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"},
+				engine.NewStore(), &codec.Cluster{}))
 			file, err := owner.Of(filepath.Join(dir, "backup"), io.Discard)
 			must.OK(t, err)
 			return func() error {
@@ -189,6 +193,7 @@ func TestBackupReportsFullDisk(t *testing.T) {
 
 func backupOf(t *testing.T, cluster string, index uint64) io.Reader {
 	var content bytes.Buffer
-	must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: cluster, Index: index}, engine.NewStore(), &codec.Cluster{}))
+	must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: cluster, Index: index},
+		engine.NewStore(), &codec.Cluster{}))
 	return &content
 }

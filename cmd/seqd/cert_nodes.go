@@ -61,7 +61,8 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 			phrase.ShellPath(cfg.Dir), strings.Join(firstNames, " "))
 	}
 
-	fmt.Fprintf(w, "\nCopy %s to each node, without the files named %s and the other nodes' keys. Then start the nodes:\n%s",
+	fmt.Fprintf(w,
+		"\nCopy %s to each node, without the files named %s and the other nodes' keys. Then start the nodes:\n%s",
 		cfg.Dir, certs.CAKey, commands.String())
 	if err := w.Flush(); err != nil {
 		return err

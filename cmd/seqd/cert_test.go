@@ -37,7 +37,11 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 	dir := t.TempDir()
 	for _, needsServerFiles := range []bool{true, false} {
 		var out strings.Builder
-		err := errors.Join(makeCertificates(&config.Cert{Dir: dir, Days: 1, ClusterNode: []string{"192.0.2.1", "192.0.2.2"}}, &out),
+		err := errors.Join(makeCertificates(&config.Cert{
+			Dir:         dir,
+			Days:        1,
+			ClusterNode: []string{"192.0.2.1", "192.0.2.2"},
+		}, &out),
 			makeCertificates(&config.Cert{Dir: dir, Days: 1}, io.Discard))
 		if err != nil {
 			t.Fatal(err)

@@ -166,7 +166,8 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 	}
 
 	if r.Offline > 0 {
-		_, err := fmt.Fprintf(out, "%s with the label option offline= advanced further, to skip the values that nodes may have cached\n",
+		_, err := fmt.Fprintf(out,
+			"%s with the label option offline= advanced further, to skip the values that nodes may have cached\n",
 			phrase.Count(r.Offline, "sequence"))
 		if err != nil {
 			return err
@@ -182,7 +183,8 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 	}
 
 	if r.AtLimits > 0 {
-		_, err = fmt.Fprintf(out, "this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
+		_, err = fmt.Fprintf(out,
+			"this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
 			phrase.Count(r.AtLimits, "sequence"))
 		for _, name := range r.AtLimit {
 			_, err = fmt.Fprintf(out, "  %s\n", name)

@@ -49,7 +49,8 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	defer s.Close()
 
 	if interrupted { // The directory now belongs to the new cluster, which has everything that was merged.
-		fmt.Fprintln(out, "completed the interrupted recovery; to print the remaining steps, the command now recovers its result")
+		fmt.Fprintln(out,
+			"completed the interrupted recovery; to print the remaining steps, the command now recovers its result")
 		c.Recover.Merge = nil
 	}
 
@@ -110,7 +111,8 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 
 	warnDetached(s.Archive, os.Stderr)
 	if c.DryRun {
-		_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n",
+		_, err := fmt.Fprintf(out,
+			"Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n",
 			phrase.ShellPath(s.DataDir))
 		return err
 	}
@@ -174,7 +176,8 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 
 	for _, m := range s.Members {
 		if !read[m.ID] {
-			fmt.Fprintf(out, "WARNING: node %s is not merged. Unless it is lost, pass its data directory with --merge.\n",
+			fmt.Fprintf(out,
+				"WARNING: node %s is not merged. Unless it is lost, pass its data directory with --merge.\n",
 				peer.Name(m.ID, m.Addr))
 		}
 	}

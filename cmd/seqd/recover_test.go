@@ -78,7 +78,8 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 
 func TestInterruptedMergeCanBeRepeated(t *testing.T) {
 	restore := func(path string) {
-		_, err := recovery.Restore(path, "a", codec.BackupInfo{}, codec.Header{Index: 1}, engine.NewStore(), &codec.Cluster{}, recovery.Options{})
+		_, err := recovery.Restore(path, "a", codec.BackupInfo{}, codec.Header{Index: 1},
+			engine.NewStore(), &codec.Cluster{}, recovery.Options{})
 		must.OK(t, err)
 	}
 

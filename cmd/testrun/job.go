@@ -47,7 +47,8 @@ func (j job) run(ctx context.Context) result {
 		defer cancel()
 	}
 
-	cmd := exec.CommandContext(ctx, j.path, append([]string{"-test.paniconexit0", "-test.timeout=" + j.timeout.String()}, j.args...)...)
+	cmd := exec.CommandContext(ctx, j.path,
+		append([]string{"-test.paniconexit0", "-test.timeout=" + j.timeout.String()}, j.args...)...)
 	var output bytes.Buffer
 	cmd.Dir = j.dir
 	cmd.Stdout = &output

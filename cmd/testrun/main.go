@@ -48,7 +48,11 @@ type runner struct {
 }
 
 var modes = map[string]func(*runner, context.Context) error{
-	"quick": (*runner).quick, "deferred": (*runner).deferred, "race": (*runner).race, "fuzz": (*runner).fuzz, "stress": (*runner).stress,
+	"quick":    (*runner).quick,
+	"deferred": (*runner).deferred,
+	"race":     (*runner).race,
+	"fuzz":     (*runner).fuzz,
+	"stress":   (*runner).stress,
 }
 
 // cores is the number of cores that this process may use.
@@ -112,12 +116,14 @@ func (r *runner) parse(mode string, args []string) error {
 
 	switch mode {
 	case "stress":
-		flags.DurationVar(&r.duration, "time", 0, "start no more runs after this time (if 0: 10m, or no limit with -count)")
+		flags.DurationVar(&r.duration, "time", 0,
+			"start no more runs after this time (if 0: 10m, or no limit with -count)")
 		flags.IntVar(&r.count, "count", 0, "run each package this many times")
 	case "fuzz":
 		// The default is a number of inputs, because Go's fuzzer sometimes fails when its time runs out.
 		flags.StringVar(&r.fuzzTime, "time", "30000x", "for each fuzzer, a number of inputs (500x) or a time (10m)")
-		flags.BoolVar(&r.guided, "guided", true, "guide the fuzzers by coverage, which requires compiling every package again")
+		flags.BoolVar(&r.guided, "guided", true,
+			"guide the fuzzers by coverage, which requires compiling every package again")
 	}
 
 	for len(args) > 0 {

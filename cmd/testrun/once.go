@@ -67,7 +67,9 @@ func (r *runner) deferred(ctx context.Context) error {
 
 		if len(tests) > 0 {
 			// With -v, the tests' summaries and skips are shown.
-			args := []string{"-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(slices.Compact(tests), "|") + ")$"}
+			args := []string{
+				"-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(slices.Compact(tests), "|") + ")$",
+			}
 			jobs = append(jobs, job{program: p, timeout: time.Hour, args: args})
 		}
 	}

@@ -80,12 +80,15 @@ func (r *runner) stress(ctx context.Context) error {
 		subjects = append(subjects, &subject{program: p})
 	}
 
-	fmt.Fprintf(r.out, "Repeating the quick tests. A run that hangs fails after %v. To stop early and see the report, press Ctrl-C.\n", quickTimeout)
+	fmt.Fprintf(r.out,
+		"Repeating the quick tests. A run that hangs fails after %v. To stop early and see the report, press Ctrl-C.\n",
+		quickTimeout)
 	all := tallies{}
 	began := time.Now()
 	done := make(chan trial)
 	for running := 0; ; running-- {
-		for ; running < programsAtOnce && ctx.Err() == nil && (r.duration == 0 || time.Since(began) < r.duration); running++ {
+		for ; running < programsAtOnce && ctx.Err() == nil &&
+			(r.duration == 0 || time.Since(began) < r.duration); running++ {
 			s := next(subjects, r.count)
 			if s == nil {
 				break
@@ -115,7 +118,12 @@ func (r *runner) try(ctx context.Context, s *subject) trial {
 	order := rand.IntN(1e9)
 	seed := cmp.Or(os.Getenv(testskip.SeedEnv), fmt.Sprint(rand.IntN(1e6)))
 	args := r.quickArgs(framed, fmt.Sprint("-test.shuffle=", order))
-	got := job{program: s.program, timeout: quickTimeout, args: args, env: []string{testskip.SeedEnv + "=" + seed}}.run(ctx)
+	got := job{
+		program: s.program,
+		timeout: quickTimeout,
+		args:    args,
+		env:     []string{testskip.SeedEnv + "=" + seed},
+	}.run(ctx)
 	return trial{s, order, seed, got}
 }
 

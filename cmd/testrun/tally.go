@@ -94,10 +94,13 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 	})
 
 	for _, c := range failures {
-		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n", c.pkg, c.test, c.failures, c.runs, 100*c.rate())
+		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n",
+			c.pkg, c.test, c.failures, c.runs, 100*c.rate())
 		fmt.Fprintf(r.out, "  Output: %s\n", strings.Join(c.logs, " "))
 		fmt.Fprintf(r.out, "  To repeat it alone:\n    %s\n", r.repeatCommand(c))
-		fmt.Fprintf(r.out, "  If it passes alone, repeat it after the same tests:\n    %sgo test -short -count=1 -shuffle=%d ./%s\n", c.variables(), c.order, c.pkg)
+		fmt.Fprintf(r.out,
+			"  If it passes alone, repeat it after the same tests:\n    %sgo test -short -count=1 -shuffle=%d ./%s\n",
+			c.variables(), c.order, c.pkg)
 	}
 
 	return fmt.Errorf("%d of %d tests failed at least once", len(failures), len(runs))

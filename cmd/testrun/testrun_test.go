@@ -64,12 +64,14 @@ func TestModes(t *testing.T) {
 	// The steps depend on each other, because they count the runs of TestEveryFourth.
 	for _, step := range []struct{ args, want, not string }{
 		{"deferred", "error: .*run make test first", ""},
-		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  tests that take long: 1\nTests: 6 passed, 0 failed, 1 left out\. Time: \w+\.\n$`, "error|namesake"},
+		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  tests that take long: 1\nTests: 6 passed, 0 failed, 1 left out\. Time: \w+\.\n$`,
+			"error|namesake"},
 		{"deferred", `(?s)the long form runs.*FAIL\ttwin/flaky.*Tests failed in ./twin/flaky\nerror: `, "namesake"},
 		{"stress -count 8", `(?s)flaky TestEveryFourth failed in 2 of 8 runs \(25%\).*` +
 			`SEQD_SEED=7 make stress TESTFLAGS='-count 20 -run \^TestEveryFourth\$ ./flaky'.*-shuffle=\d+ ./flaky.*error: 1 of 6 tests failed`, "TestSteady"},
 		{"stress ./flaky -count 2 -run ^TestEveryFourth$", "(?s)Tests: 1. Runs: 2 .*No test failed", "error"},
-		{"quick ./flaky", `(?s)the fourth run.*FAIL\tflaky.*Tests failed in ./flaky\nTests: 4 passed, 1 failed, 1 left out.*error: `,
+		{"quick ./flaky",
+			`(?s)the fourth run.*FAIL\tflaky.*Tests failed in ./flaky\nTests: 4 passed, 1 failed, 1 left out.*error: `,
 			"twin|all is well"},
 		{"stress -run Misspelled", "error: no test ran", ""},
 		{"quick -run Misspelled", "error: no test matches", ""},
@@ -81,7 +83,8 @@ func TestModes(t *testing.T) {
 		}
 
 		got := out.String()
-		if !regexp.MustCompile(step.want).MatchString(got) || (step.not != "" && regexp.MustCompile(step.not).MatchString(got)) {
+		if !regexp.MustCompile(step.want).MatchString(got) ||
+			(step.not != "" && regexp.MustCompile(step.not).MatchString(got)) {
 			t.Fatalf("testrun %s printed\n%s\nwant %s, and not %s", step.args, got, step.want, step.not)
 		}
 	}
@@ -99,8 +102,11 @@ func TestModes(t *testing.T) {
 
 func TestBadArguments(t *testing.T) {
 	for args, want := range map[string]string{
-		"": "the first argument", "slow": "the first argument", "stress -count -1": "negative", "quick -run (": "-run: ",
-		"fuzz -time 300": "such as 500x",
+		"":                 "the first argument",
+		"slow":             "the first argument",
+		"stress -count -1": "negative",
+		"quick -run (":     "-run: ",
+		"fuzz -time 300":   "such as 500x",
 	} {
 		err := run(context.Background(), nil, strings.Fields(args))
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -120,7 +126,10 @@ func TestInterruptNamesRunningTests(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var out strings.Builder
 	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
-	(&runner{out: newProgress(&out)}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
+	(&runner{out: newProgress(&out)}).interrupted(trial{
+		subject: &subject{program: program{pkg: "p"}},
+		result:  result{output: output, took: time.Minute},
+	})
 
 	got := out.String()
 	want := "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"

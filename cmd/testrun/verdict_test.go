@@ -14,16 +14,21 @@ func TestVerdicts(t *testing.T) {
 		err          error
 		want         map[string]verdict
 	}{
-		{"a skip is no pass", "#=== RUN   TestA\n#--- SKIP: TestA (0s)\n#=== RUN   TestB\n#--- PASS: TestB (0s)\n#PASS\n", nil,
+		{"a skip is no pass",
+			"#=== RUN   TestA\n#--- SKIP: TestA (0s)\n#=== RUN   TestB\n#--- PASS: TestB (0s)\n#PASS\n", nil,
 			map[string]verdict{"TestA": skipped, "TestB": passed}},
-		{"a test's own output is ignored", "#=== RUN   TestA\n--- FAIL: TestX (0s)\nno newline#--- PASS: TestA (0s)\n", nil,
+		{"a test's own output is ignored",
+			"#=== RUN   TestA\n--- FAIL: TestX (0s)\nno newline#--- PASS: TestA (0s)\n", nil,
 			map[string]verdict{"TestA": passed}},
-		{"a panic is blamed only on its test", "#=== RUN   TestA\n#=== RUN   TestB\n#--- FAIL: TestB (0s)\npanic: x [recovered, repanicked]\n", exit,
+		{"a panic is blamed only on its test",
+			"#=== RUN   TestA\n#=== RUN   TestB\n#--- FAIL: TestB (0s)\npanic: x [recovered, repanicked]\n", exit,
 			map[string]verdict{"TestB": failed}},
-		{"a hang is blamed on the running tests", "#=== RUN   TestA\n#=== PAUSE TestA\n#=== RUN   TestB\n#=== PAUSE TestB\n" +
-			"#=== CONT  TestB\n#=== RUN   TestB/x\n#--- PASS: TestB/x (0s)\npanic: test timed out\n", exit,
+		{"a hang is blamed on the running tests",
+			"#=== RUN   TestA\n#=== PAUSE TestA\n#=== RUN   TestB\n#=== PAUSE TestB\n" +
+				"#=== CONT  TestB\n#=== RUN   TestB/x\n#--- PASS: TestB/x (0s)\npanic: test timed out\n", exit,
 			map[string]verdict{"TestB": failed}},
-		{"a crash after a failure counts too", "#=== RUN   TestA\n#--- FAIL: TestA (0s)\n#=== RUN   TestB\npanic: x\n", exit,
+		{"a crash after a failure counts too",
+			"#=== RUN   TestA\n#--- FAIL: TestA (0s)\n#=== RUN   TestB\npanic: x\n", exit,
 			map[string]verdict{"TestA": failed, "TestB": failed}},
 		{"TestMain fails", "#=== RUN   TestA\n#--- PASS: TestA (0s)\n#PASS\nleaked goroutines\n", exit,
 			map[string]verdict{"TestA": passed, wholeProgram: failed}},

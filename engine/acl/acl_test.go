@@ -18,9 +18,19 @@ func codeAndMessage(err error) string {
 // TestDefault compares Default with the output of PostgreSQL 15's acldefault() for the owner acl_a (OID 1).
 func TestDefault(t *testing.T) {
 	for kind, want := range map[Kind]string{
-		Column: "{}", Relation: "{acl_a=arwdDxt/acl_a}", Sequence: "{acl_a=rwU/acl_a}", Database: "{=Tc/acl_a,acl_a=CTc/acl_a}",
-		Function: "{=X/acl_a,acl_a=X/acl_a}", Language: "{=U/acl_a,acl_a=U/acl_a}", Large: "{acl_a=rw/acl_a}", Schema: "{acl_a=UC/acl_a}",
-		Param: "{acl_a=sA/acl_a}", Space: "{acl_a=C/acl_a}", Wrapper: "{acl_a=U/acl_a}", Server: "{acl_a=U/acl_a}", Type: "{=U/acl_a,acl_a=U/acl_a}",
+		Column:   "{}",
+		Relation: "{acl_a=arwdDxt/acl_a}",
+		Sequence: "{acl_a=rwU/acl_a}",
+		Database: "{=Tc/acl_a,acl_a=CTc/acl_a}",
+		Function: "{=X/acl_a,acl_a=X/acl_a}",
+		Language: "{=U/acl_a,acl_a=U/acl_a}",
+		Large:    "{acl_a=rw/acl_a}",
+		Schema:   "{acl_a=UC/acl_a}",
+		Param:    "{acl_a=sA/acl_a}",
+		Space:    "{acl_a=C/acl_a}",
+		Wrapper:  "{acl_a=U/acl_a}",
+		Server:   "{acl_a=U/acl_a}",
+		Type:     "{=U/acl_a,acl_a=U/acl_a}",
 	} {
 		if got := show(Default(kind, 1)); got != want {
 			t.Errorf("%c: %s, not %s", kind, got, want)

@@ -105,7 +105,8 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 		}
 
 		var err error
-		a, err = a.update(roles, owner, Item{Grantee: a[i].Grantee, Grantor: grantee, Granted: lost, Option: lost}, true, true)
+		a, err = a.update(roles, owner,
+			Item{Grantee: a[i].Grantee, Grantor: grantee, Granted: lost, Option: lost}, true, true)
 		if err != nil {
 			return nil, err
 		}

@@ -55,7 +55,8 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	grantor, can := effective.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&
-		effective.Has(roles, grantor, Valid(kind)) == None && effective.Options(roles, owner, grantor, Valid(kind)) == None {
+		effective.Has(roles, grantor, Valid(kind)) == None &&
+		effective.Options(roles, owner, grantor, Valid(kind)) == None {
 		return a, Denied, nil
 	}
 
@@ -70,7 +71,8 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 
 	for _, grantee := range g.Grantees {
 		if !g.Revoke && g.Option && grantee == Public {
-			return nil, outcome, sqlstate.New(sqlstate.InvalidGrantOperation, "grant options can only be granted to roles")
+			return nil, outcome, sqlstate.New(sqlstate.InvalidGrantOperation,
+				"grant options can only be granted to roles")
 		}
 
 		var err error

@@ -67,7 +67,8 @@ func (a action) columns() string {
 	for _, g := range a.Grantees {
 		who = append(who, fmt.Sprint(g))
 	}
-	return fmt.Sprintf("%d\t%s\t%d\t%t\t%t\t%t\t%t", a.actor, strings.Join(who, ","), a.Privileges, a.All, a.Revoke, a.Option, a.Cascade)
+	return fmt.Sprintf("%d\t%s\t%d\t%t\t%t\t%t\t%t", a.actor, strings.Join(who, ","),
+		a.Privileges, a.All, a.Revoke, a.Option, a.Cascade)
 }
 
 func (a action) sql() string {
@@ -258,7 +259,8 @@ func TestRecordedGrants(t *testing.T) {
 		}
 
 		if show(list) != f[7] || said != f[8] {
-			t.Fatalf("line %d: %s as %s:\n got %s %s\nwant %s %s", n+1, a.sql(), roleName(a.actor), show(list), said, f[7], f[8])
+			t.Fatalf("line %d: %s as %s:\n got %s %s\nwant %s %s",
+				n+1, a.sql(), roleName(a.actor), show(list), said, f[7], f[8])
 		}
 
 		code, _, _ := strings.Cut(said, " ")

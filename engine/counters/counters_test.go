@@ -263,7 +263,8 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		{"below the bounds", small, []int64{math.MinInt64}, nil},
 		{"one step below the bounds", small, []int64{8}, []int64{12, 16, 20}},
 		{"one step above the bounds", down, []int64{21}, []int64{20, 19, 18, 17, 16, 15, 14, 13, 12, 11, 10}},
-		{"next value overflows", sequence.Params{Start: 12, Increment: 4, Min: math.MinInt64, Max: 20}, []int64{math.MaxInt64}, nil},
+		{"next value overflows", sequence.Params{Start: 12, Increment: 4, Min: math.MinInt64, Max: 20},
+			[]int64{math.MaxInt64}, nil},
 		{"outside the bounds with cycle", cycle, []int64{99}, []int64{10}},
 	} {
 		s := &Set{}
@@ -272,7 +273,8 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 			s.Load(r, "k", v)
 		}
 
-		if got, err := s.Allocate(r, slices.Repeat([]string{"k"}, len(test.want)), nil); err != nil || !slices.Equal(got, test.want) {
+		if got, err := s.Allocate(r, slices.Repeat([]string{"k"}, len(test.want)), nil); err != nil ||
+			!slices.Equal(got, test.want) {
 			t.Errorf("%s: got %v, %v; want %v", test.name, got, err, test.want)
 		}
 

@@ -91,7 +91,8 @@ func (d *Decoder) node(number uint32) (decodedNode, error) {
 // Set returns the set that a Header describes. It verifies that every entry is where a lookup would search for it.
 func (d *Decoder) Set(h Header) (*Set, error) {
 	s := &Set{seed: h.Seed, age: h.Age, suspended: h.Suspended, stale: h.Stale, offset: h.Offset}
-	if (h.Keys == 0 && (h.Newer != 0 || h.Older != 0 || h.Seed != Seed{})) || (h.Newer == 0 && h.Older == 0 && h.Age != 0) {
+	if (h.Keys == 0 && (h.Newer != 0 || h.Older != 0 || h.Seed != Seed{})) ||
+		(h.Newer == 0 && h.Older == 0 && h.Age != 0) {
 		return nil, errors.New("the stored keys and requests of a sequence are inconsistent")
 	}
 	if d.valid == nil {

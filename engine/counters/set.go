@@ -142,7 +142,12 @@ func (s *Set) Snapshot() *Set {
 }
 
 func (s *Set) trie(requests bool) trie {
-	t := trie{k0: binary.LittleEndian.Uint64(s.seed[:]), k1: binary.LittleEndian.Uint64(s.seed[8:]), requests: requests, owner: s.owner}
+	t := trie{
+		k0:       binary.LittleEndian.Uint64(s.seed[:]),
+		k1:       binary.LittleEndian.Uint64(s.seed[8:]),
+		requests: requests,
+		owner:    s.owner,
+	}
 	if !requests {
 		t.skipped = s.skipped
 	}

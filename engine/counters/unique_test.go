@@ -72,7 +72,9 @@ func TestIndexChangesNoResult(t *testing.T) {
 				fallthrough
 
 			default:
-				want := slices.ContainsFunc(slices.Collect(each(s.RequestCursorOf(q.Key))), func(o Request) bool { return o.Value == q.Value })
+				want := slices.ContainsFunc(slices.Collect(each(s.RequestCursorOf(q.Key))), func(o Request) bool {
+					return o.Value == q.Value
+				})
 				if s.isIndexed(q.Key) {
 					indexed++
 				}

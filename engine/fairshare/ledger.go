@@ -84,5 +84,9 @@ func (g *Ledger) Use(role engine.OID, total int64) Use {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	growth := max(0, total-g.total)
-	return Use{Owned: g.owned[role] + growth, Taken: g.taken[role] + growth, Largest: g.largest > 0 && g.owned[role] == g.largest}
+	return Use{
+		Owned:   g.owned[role] + growth,
+		Taken:   g.taken[role] + growth,
+		Largest: g.largest > 0 && g.owned[role] == g.largest,
+	}
 }

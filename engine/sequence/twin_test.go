@@ -108,7 +108,8 @@ func twinReserve(p Params, s State, n uint64) (Block, bool) {
 // nearEnds returns a random value at which an addition is likely to overflow or change sign, such as a value near
 // zero or near a limit of int64.
 func nearEnds(r *rand.Rand) int64 {
-	base := []int64{math.MinInt64, math.MaxInt64, 0, 1, -1, 100, -100, math.MaxInt32, math.MinInt16, math.MinInt64 / 3, math.MaxInt64 / 7}
+	base := []int64{math.MinInt64, math.MaxInt64, 0, 1, -1, 100, -100, math.MaxInt32,
+		math.MinInt16, math.MinInt64 / 3, math.MaxInt64 / 7}
 	v := base[r.Intn(len(base))]
 
 	d := r.Int63n(70) - 35
@@ -121,7 +122,14 @@ func nearEnds(r *rand.Rand) int64 {
 
 func randomParams(r *rand.Rand) (Params, State) {
 	for {
-		p := Params{Type: BigInt, Increment: nearEnds(r), Min: nearEnds(r), Max: nearEnds(r), Cache: 1 + r.Int63n(40), Cycle: r.Intn(2) == 0}
+		p := Params{
+			Type:      BigInt,
+			Increment: nearEnds(r),
+			Min:       nearEnds(r),
+			Max:       nearEnds(r),
+			Cache:     1 + r.Int63n(40),
+			Cycle:     r.Intn(2) == 0,
+		}
 		if p.Increment == 0 || p.Min >= p.Max {
 			continue
 		}
@@ -169,7 +177,8 @@ func TestNextAgainstTwin(t *testing.T) {
 		want, ok := twinNext(p, s, int64(logVals), force)
 		got, err := Next(p, s, logVals, force)
 		if (err == nil) != ok || got != want {
-			t.Fatalf("case %d: %+v %+v logVals %d force %v\n got %+v, %v\nwant %+v, %v", i, p, s, logVals, force, got, err, want, ok)
+			t.Fatalf("case %d: %+v %+v logVals %d force %v\n got %+v, %v\nwant %+v, %v",
+				i, p, s, logVals, force, got, err, want, ok)
 		}
 	}
 }
@@ -209,8 +218,10 @@ func TestRepeatMatchesNext(t *testing.T) {
 		}
 
 		left := stepsLeft(p, at.LastValue)
-		if fetches < n && at.IsCalled && (left >= uint64(p.Cache)+logVals || (fetches == 0 && min(left, uint64(at.LogCount)) >= uint64(p.Cache))) {
-			t.Fatalf("case %d: %+v %+v, repeated only %d of %d fetches although another was possible", i, p, s, fetches, n)
+		if fetches < n && at.IsCalled &&
+			(left >= uint64(p.Cache)+logVals || (fetches == 0 && min(left, uint64(at.LogCount)) >= uint64(p.Cache))) {
+			t.Fatalf("case %d: %+v %+v, repeated only %d of %d fetches although another was possible",
+				i, p, s, fetches, n)
 		}
 	}
 

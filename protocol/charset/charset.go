@@ -182,14 +182,16 @@ func NoConversion(from, to *Encoding) error {
 		return sqlstate.Errorf(sqlstate.UndefinedFunction,
 			`default conversion function for encoding "%s" to "%s" does not exist`, from.Name, to.Name)
 	}
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support conversion from %s to %s", from.Name, to.Name)
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support conversion from %s to %s",
+		from.Name, to.Name)
 }
 
 // untranslatable returns the error for a character that has no equivalent in the target encoding, like PostgreSQL's
 // report_untranslatable_char.
 func untranslatable(from, to *Encoding, char []byte) error {
 	return sqlstate.Errorf(sqlstate.UntranslatableCharacter,
-		`character with byte sequence %s in encoding "%s" has no equivalent in encoding "%s"`, formatBytes(char), from.Name, to.Name)
+		`character with byte sequence %s in encoding "%s" has no equivalent in encoding "%s"`,
+		formatBytes(char), from.Name, to.Name)
 }
 
 // invalid returns the "invalid byte sequence" error, like PostgreSQL's report_invalid_encoding. The message shows
@@ -198,7 +200,8 @@ func (e *Encoding) invalid(text []byte) error {
 	announced := 1
 	if e.MaxLength > 1 && text[0] >= utf8.RuneSelf {
 		announced = 2
-		if ((e.Name == "EUC_JP" || e.Name == "EUC_KR") && text[0] == 0x8f) || (e.Name == "EUC_CN" && (text[0] == 0x8e || text[0] == 0x8f)) {
+		if ((e.Name == "EUC_JP" || e.Name == "EUC_KR") && text[0] == 0x8f) ||
+			(e.Name == "EUC_CN" && (text[0] == 0x8e || text[0] == 0x8f)) {
 			announced = 3
 		}
 		if e.Name == "GB18030" && len(text) > 1 && text[1] >= '0' && text[1] <= '9' {
@@ -213,7 +216,8 @@ func (e *Encoding) invalid(text []byte) error {
 }
 
 func invalid(e *Encoding, sequence []byte) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "%s": %s`, e.Name, formatBytes(sequence))
+	return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "%s": %s`,
+		e.Name, formatBytes(sequence))
 }
 
 // InvalidUTF8 returns an error if text is not valid UTF-8 or contains a zero byte, and nil otherwise. The message
@@ -221,7 +225,8 @@ func invalid(e *Encoding, sequence []byte) *sqlstate.Error {
 func InvalidUTF8(text []byte) error {
 	_, err := ValidUTF8Prefix(text)
 	if err != nil && isUTF16(text) {
-		return sqlstate.From(err).WithHint("The input is UTF-16, which PowerShell's > operator produces. Write the file with pg_dump -f instead, or convert it to UTF-8.")
+		return sqlstate.From(err).
+			WithHint("The input is UTF-16, which PowerShell's > operator produces. Write the file with pg_dump -f instead, or convert it to UTF-8.")
 	}
 	return err
 }

@@ -96,7 +96,8 @@ func TestConvert(t *testing.T) {
 	}
 
 	if _, err := Find("latin1").EncodeString("3 €"); sqlstate.CodeOf(err) != untranslatable ||
-		sqlstate.From(err).Message != `character with byte sequence 0xe2 0x82 0xac in encoding "UTF8" has no equivalent in encoding "LATIN1"` {
+		sqlstate.From(err).Message !=
+			`character with byte sequence 0xe2 0x82 0xac in encoding "UTF8" has no equivalent in encoding "LATIN1"` {
 		t.Error(err)
 	}
 }

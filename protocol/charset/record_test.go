@@ -16,7 +16,8 @@ import (
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
-var rewrite = flag.Bool("rewrite", false, "record differences.txt and the checksums from the PostgreSQL 15 at SEQD_PG_DSN, a server of encoding UTF8")
+var rewrite = flag.Bool("rewrite", false,
+	"record differences.txt and the checksums from the PostgreSQL 15 at SEQD_PG_DSN, a server of encoding UTF8")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -87,7 +88,8 @@ func ask(ctx context.Context, c *pgconn.PgConn, e *Encoding) (*tables, error) {
 	}
 
 	codes.WriteString("}")
-	r := c.ExecParams(ctx, `SELECT encode(b, 'hex'), ascii(t) FROM unnest($1::bytea[]) b, LATERAL (SELECT pg_temp.decoded(b, $2) t OFFSET 0) d
+	r := c.ExecParams(ctx,
+		`SELECT encode(b, 'hex'), ascii(t) FROM unnest($1::bytea[]) b, LATERAL (SELECT pg_temp.decoded(b, $2) t OFFSET 0) d
  WHERE char_length(t) = 1`, [][]byte{codes.Bytes(), []byte(e.Name)}, nil, nil, nil).Read()
 	if r.Err != nil {
 		return nil, r.Err
@@ -99,7 +101,8 @@ func ask(ctx context.Context, c *pgconn.PgConn, e *Encoding) (*tables, error) {
 		t.toRune[uint32(code)] = rune(char)
 	}
 
-	r = c.ExecParams(ctx, `SELECT c, encode(b, 'hex') FROM generate_series(128, 65535) c, LATERAL (SELECT pg_temp.encoded(c, $1) b OFFSET 0) d
+	r = c.ExecParams(ctx,
+		`SELECT c, encode(b, 'hex') FROM generate_series(128, 65535) c, LATERAL (SELECT pg_temp.encoded(c, $1) b OFFSET 0) d
  WHERE c NOT BETWEEN 55296 AND 57343 AND b IS NOT NULL`, [][]byte{[]byte(e.Name)}, nil, nil, nil).Read()
 	for _, row := range r.Rows {
 		char, _ := strconv.Atoi(string(row[0]))

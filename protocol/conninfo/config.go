@@ -145,7 +145,8 @@ func checkPeer(ctx context.Context, conn net.Conn, name string) error {
 	}
 
 	if peer.String() != name {
-		return fmt.Errorf("the server runs as the user %q, which is not the value of requirepeer (or PGREQUIREPEER)", peer)
+		return fmt.Errorf("the server runs as the user %q, which is not the value of requirepeer (or PGREQUIREPEER)",
+			peer)
 	}
 
 	return nil

@@ -31,7 +31,9 @@ func (p *Params) Connect(ctx context.Context, adjust func(*pgx.ConnConfig)) (*pg
 	return p.connectToFirst(ctx, hosts, adjust)
 }
 
-func (p *Params) connectToFirst(ctx context.Context, hosts []Host, adjust func(*pgx.ConnConfig)) (_ *pgx.Conn, failed Host, failure error) {
+func (p *Params) connectToFirst(
+	ctx context.Context, hosts []Host, adjust func(*pgx.ConnConfig),
+) (_ *pgx.Conn, failed Host, failure error) {
 	for _, h := range hosts {
 		config, err := p.Config(h)
 		if err != nil {

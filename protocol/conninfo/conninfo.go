@@ -235,7 +235,12 @@ func (p *Params) DiffersFromPsql() string {
 
 // effective returns the parameters that choose the database or protect the connection, except for the hosts.
 func (p *Params) effective() values {
-	v := values{"user": p.User, "dbname": p.Database, "options": p.values["options"], "require_auth": p.values["require_auth"]}
+	v := values{
+		"user":         p.User,
+		"dbname":       p.Database,
+		"options":      p.values["options"],
+		"require_auth": p.values["require_auth"],
+	}
 	for _, h := range p.Hosts {
 		keys := []string{"sslmode", "sslrootcert", "channel_binding"}
 		switch {

@@ -65,7 +65,8 @@ func TestAsReleased(t *testing.T) {
 			}
 
 			got, err := p.Config(p.Hosts[0])
-			if err != nil || got.Host != want.Host || got.User != want.User || len(got.Fallbacks) != len(want.Fallbacks) {
+			if err != nil || got.Host != want.Host || got.User != want.User ||
+				len(got.Fallbacks) != len(want.Fallbacks) {
 				t.Errorf("got %+v, %v, want %+v", got, err, want)
 			}
 
@@ -80,8 +81,13 @@ func TestAsReleased(t *testing.T) {
 func TestErrorsHidePasswords(t *testing.T) {
 	inHome(t, "")
 	for _, text := range []string{
-		"hostaddr=127.0.0.1 host= password=secret", "host=127.0.0.1 sslmode=require sslrootcert= passwd=secret", "service=u:secret@db",
-		"service=s servicefile= password=secret", "sslmode= password=secret", "port= password=secret", "password='secret",
+		"hostaddr=127.0.0.1 host= password=secret",
+		"host=127.0.0.1 sslmode=require sslrootcert= passwd=secret",
+		"service=u:secret@db",
+		"service=s servicefile= password=secret",
+		"sslmode= password=secret",
+		"port= password=secret",
+		"password='secret",
 	} {
 		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v", text, err)
@@ -95,7 +101,8 @@ func TestAloneIgnoresTheEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Host != "127.0.0.1" || c.User != "it's" || c.TLSConfig != nil || len(c.RuntimeParams) > 0 || c.ChannelBinding == "require" || c.ValidateConnect != nil {
+	if c.Host != "127.0.0.1" || c.User != "it's" || c.TLSConfig != nil || len(c.RuntimeParams) > 0 ||
+		c.ChannelBinding == "require" || c.ValidateConnect != nil {
 		t.Errorf("got %+v", c)
 	}
 }

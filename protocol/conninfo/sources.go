@@ -115,8 +115,10 @@ func systemServiceFile() string {
 	if dir := os.Getenv("PGSYSCONFDIR"); dir != "" {
 		return filepath.Join(dir, "pg_service.conf")
 	}
-	return firstExisting("/etc/postgresql-common/pg_service.conf", "/etc/sysconfig/pgsql/pg_service.conf", "/etc/pg_service.conf",
-		"/etc/postgresql/pg_service.conf", "/usr/local/pgsql/etc/pg_service.conf", "/opt/homebrew/etc/postgresql/pg_service.conf")
+	return firstExisting("/etc/postgresql-common/pg_service.conf",
+		"/etc/sysconfig/pgsql/pg_service.conf", "/etc/pg_service.conf",
+		"/etc/postgresql/pg_service.conf", "/usr/local/pgsql/etc/pg_service.conf",
+		"/opt/homebrew/etc/postgresql/pg_service.conf")
 }
 
 // findService returns the parameters of a service, from the user's file or else from the system's. An empty userFile
@@ -132,7 +134,8 @@ func (d dialect) findService(name, userFile string) (values, error) {
 		service, err = likeLibpq.readService(name, systemServiceFile())
 	}
 	if service == nil && err == nil {
-		err = fmt.Errorf("the service %q is defined neither in %s nor in the system's service file", name, cmp.Or(userFile, "~/.pg_service.conf"))
+		err = fmt.Errorf("the service %q is defined neither in %s nor in the system's service file",
+			name, cmp.Or(userFile, "~/.pg_service.conf"))
 	}
 
 	return service, err

@@ -75,7 +75,13 @@ func splitURL(credentials, place, query string) (values, error) {
 
 	v := values{}
 	user, password, _ := strings.Cut(strings.TrimSuffix(credentials, "@"), ":")
-	parts := values{"user": user, "password": password, "host": strings.Join(hosts, ","), "port": strings.Join(ports, ","), "dbname": database}
+	parts := values{
+		"user":     user,
+		"password": password,
+		"host":     strings.Join(hosts, ","),
+		"port":     strings.Join(ports, ","),
+		"dbname":   database,
+	}
 	for key, part := range parts {
 		if part == "" {
 			continue

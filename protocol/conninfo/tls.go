@@ -19,7 +19,11 @@ import (
 // tlsVersions holds the values of ssl_min_protocol_version and ssl_max_protocol_version, in lower case. Zero selects
 // Go's defaults, which equal libpq's.
 var tlsVersions = map[string]uint16{
-	"": 0, "tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13,
+	"":        0,
+	"tlsv1":   tls.VersionTLS10,
+	"tlsv1.1": tls.VersionTLS11,
+	"tlsv1.2": tls.VersionTLS12,
+	"tlsv1.3": tls.VersionTLS13,
 }
 
 // verifies reports whether the server needs a certificate from a trusted CA.
@@ -185,7 +189,8 @@ func hasCommonName(c *x509.Certificate, host string) bool {
 
 	name := c.Subject.CommonName
 	_, domain, _ := strings.Cut(host, ".")
-	return alternatives == 0 && (strings.EqualFold(name, host) || (domain != "" && strings.EqualFold(name, "*."+domain)))
+	return alternatives == 0 &&
+		(strings.EqualFold(name, host) || (domain != "" && strings.EqualFold(name, "*."+domain)))
 }
 
 // checkNotRevoked returns an error unless the issuer has a current list, and none of its lists has the certificate.

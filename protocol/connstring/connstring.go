@@ -28,8 +28,9 @@ var (
 	plainKey    = regexp.MustCompile(`^[A-Za-z_][\w.]*$`)
 	plainHost   = regexp.MustCompile(`^[\pL\pN_.-]*$`)
 	// safeReason matches the reasons for a parse error that quote nothing but the name of a file or service.
-	safeReason = regexp.MustCompile(`^(failed to (configure TLS|read service)([^=@]*$)?|(invalid|unknown) \w+|could not match.*|` +
-		`\w+ cannot be greater.*)|unterminated quoted string|missing "="`)
+	safeReason = regexp.MustCompile(
+		`^(failed to (configure TLS|read service)([^=@]*$)?|(invalid|unknown) \w+|could not match.*|` +
+			`\w+ cannot be greater.*)|unterminated quoted string|missing "="`)
 )
 
 // SplitURL returns the scheme, the user information with its "@", the hosts with the database, and the query of a
@@ -67,7 +68,8 @@ func Misplaced(text string) bool {
 
 	for pair := range strings.SplitSeq(parts[3], "&") {
 		key, _, _ := strings.Cut(pair, "=")
-		if strings.Contains(pair, "@") && !slices.Contains([]string{"user", "password", "passfile", "application_name"}, key) {
+		if strings.Contains(pair, "@") &&
+			!slices.Contains([]string{"user", "password", "passfile", "application_name"}, key) {
 			return true
 		}
 	}

@@ -14,19 +14,25 @@ import (
 
 // formats has valid and mistyped connection strings. The password replaces %s.
 var formats = []string{
-	"postgres://u:%s@localhost/db", "postgres://u:%s@localhost?sslmode=disable", "postgres://u:%s@localhost:1,localhost:2/db",
+	"postgres://u:%s@localhost/db", "postgres://u:%s@localhost?sslmode=disable",
+	"postgres://u:%s@localhost:1,localhost:2/db",
 	"postgres://localhost/db?password=%s", "postgres://localhost?password=%s", "postgres://localhost/db&password=%s",
-	"postgres://localhost&password=%s", "postgres://localhost/db?user=u?password=%s", "postgres://localhost/db?sslpassword=%s",
-	"postgres://localhost/db?search_path=a?password=%s", "postgres://localhost/db password=%s", "postgre://u:%s@localhost/db?a=b",
+	"postgres://localhost&password=%s", "postgres://localhost/db?user=u?password=%s",
+	"postgres://localhost/db?sslpassword=%s",
+	"postgres://localhost/db?search_path=a?password=%s", "postgres://localhost/db password=%s",
+	"postgre://u:%s@localhost/db?a=b",
 	"u:%s@localhost/db", "dbname=postgres://u:%s@localhost", "user=u:%s@localhost", "host=u:%s@localhost",
-	"host=localhost password=%s", "host=localhost password='%s'", "host=localhost password = %s dbname=db", "host=localhost sslpassword=%s",
-	"host=localhost;password=%s", "host=/tmp,password=%s", "host=localhost dbname= sslpassword=%s", "host=localhost dbname= pwd=%s",
+	"host=localhost password=%s", "host=localhost password='%s'", "host=localhost password = %s dbname=db",
+	"host=localhost sslpassword=%s",
+	"host=localhost;password=%s", "host=/tmp,password=%s", "host=localhost dbname= sslpassword=%s",
+	"host=localhost dbname= pwd=%s",
 	"host=localhost Password=%s", "host=localhost dbname='db password=%s", "host=localhost options='-c password=%s'",
 	"host=localhost sslrootcert=postgres://u:%s@localhost",
 }
 
 func init() {
-	for key := range strings.FieldsSeq(`host port user dbname service sslmode sslrootcert sslkey connect_timeout application_name timezone
+	for key := range strings.FieldsSeq(
+		`host port user dbname service sslmode sslrootcert sslkey connect_timeout application_name timezone
 		options target_session_attrs channel_binding require_auth min_protocol_version work_mem`) {
 		formats = append(formats, "host=localhost "+key+"= password=%s")
 	}
@@ -115,13 +121,18 @@ func TestOrdinaryNamesAreShown(t *testing.T) {
 		}
 	}
 
-	for name, want := range map[string]string{"a&b=c": "a&b=c", "a:b@c": "a:b@c", "shop&password=x": "shop&password=xxxxx"} {
+	for name, want := range map[string]string{
+		"a&b=c":           "a&b=c",
+		"a:b@c":           "a:b@c",
+		"shop&password=x": "shop&password=xxxxx",
+	} {
 		if got := Name(name); got != want {
 			t.Errorf("Name(%q) = %q, want %q", name, got, want)
 		}
 	}
 
-	args := []string{"serve", "--password-file=secret", "--listen", "localhost:1", "--archive", "postgres://me@localhost:5/shop", "--bad"}
+	args := []string{"serve", "--password-file=secret", "--listen", "localhost:1",
+		"--archive", "postgres://me@localhost:5/shop", "--bad"}
 	if line := strings.Join(args, " "); HideArguments(line, args) != line {
 		t.Errorf("got %s", HideArguments(line, args))
 	}
@@ -129,8 +140,15 @@ func TestOrdinaryNamesAreShown(t *testing.T) {
 
 // A usage error quotes an argument that no parser of connection strings has seen.
 func TestMistypedKeywordInAnArgument(t *testing.T) {
-	for _, arg := range []string{"host=h pasword=Hunter2", "host=h pwd=Hunter2", "host=h password:Hunter2", "host=h password Hunter2",
-		"user=apppassword=Hunter2", "postgres://h/db?user=app:Hunter2", "postgres://app;Hunter2@h/db"} {
+	for _, arg := range []string{
+		"host=h pasword=Hunter2",
+		"host=h pwd=Hunter2",
+		"host=h password:Hunter2",
+		"host=h password Hunter2",
+		"user=apppassword=Hunter2",
+		"postgres://h/db?user=app:Hunter2",
+		"postgres://app;Hunter2@h/db",
+	} {
 		got := HideArguments("unexpected argument "+arg, []string{"sync", arg})
 		if strings.Contains(got, "Hunter2") || !strings.HasPrefix(got, "unexpected argument ") {
 			t.Errorf("%s: %s", arg, got)

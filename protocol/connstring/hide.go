@@ -29,8 +29,12 @@ func Hide(text string) string {
 
 var (
 	// argumentPasswords match the passwords in an argument, also after a mistyped keyword or in a URL without a scheme.
-	argumentPasswords = []*regexp.Regexp{regexp.MustCompile(`(?i)((?:pass?w\w*|pwd)[\s=:]+).+`), regexp.MustCompile(`(user=[^\s:;]*[:;]).+`),
-		regexp.MustCompile(`(://[^:;]*[:;]).*@`), regexp.MustCompile(`(:)[^/].*@`)}
+	argumentPasswords = []*regexp.Regexp{
+		regexp.MustCompile(`(?i)((?:pass?w\w*|pwd)[\s=:]+).+`),
+		regexp.MustCompile(`(user=[^\s:;]*[:;]).+`),
+		regexp.MustCompile(`(://[^:;]*[:;]).*@`),
+		regexp.MustCompile(`(:)[^/].*@`),
+	}
 	// nextParameter matches the start of a parameter that ends the password before it.
 	nextParameter = regexp.MustCompile(`[\s&](host|port|user|dbname|sslmode)=`)
 )
@@ -93,7 +97,8 @@ func (s secrets) hide(message string) string {
 	message = word.ReplaceAllStringFunc(message, func(w string) string {
 		lower := strings.ToLower(w)
 		for _, secret := range s.words {
-			if lower == secret || (len(lower) >= leastPart && strings.HasPrefix(secret, lower)) || (len(secret) >= leastPart && strings.Contains(lower, secret)) {
+			if lower == secret || (len(lower) >= leastPart && strings.HasPrefix(secret, lower)) ||
+				(len(secret) >= leastPart && strings.Contains(lower, secret)) {
 				return Hidden
 			}
 		}

@@ -83,7 +83,8 @@ func (r *ring) mapQueues(p *ringParameters) bool {
 		return unsafe.Pointer(&b[0])
 	}
 
-	queues := mmap(0, max(uintptr(p.submitted.array)+4*eventsMax, uintptr(p.completed.entries)+unsafe.Sizeof(*r.completions)))
+	queues := mmap(0,
+		max(uintptr(p.submitted.array)+4*eventsMax, uintptr(p.completed.entries)+unsafe.Sizeof(*r.completions)))
 	r.submissions = (*[eventsMax]submission)(mmap(submissionsOffset, unsafe.Sizeof(*r.submissions)))
 	if queues == nil || r.submissions == nil {
 		return false

@@ -133,7 +133,11 @@ func TestBlockedOutput(t *testing.T) {
 			t.Errorf("%d lines are missing, and %d were counted", missing, s.Dropped())
 		}
 
-		for _, want := range []string{`"warning","pid":7`, `"essential"`, fmt.Sprintf(`"log lines were dropped","lines":%d,`, missing)} {
+		for _, want := range []string{
+			`"warning","pid":7`,
+			`"essential"`,
+			fmt.Sprintf(`"log lines were dropped","lines":%d,`, missing),
+		} {
 			if n := strings.Count(log, want); n != 1 {
 				t.Errorf("the log has %s %d times", want, n)
 			}
@@ -212,7 +216,9 @@ func TestBurstLosesNothing(t *testing.T) {
 
 func TestFailingOutput(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *Sink, out *output) {
-		results := []error{syscall.ENOSPC, syscall.EPIPE, nil, syscall.ENOSPC /* the report */, syscall.EAGAIN, nil, nil}
+		results := []error{
+			syscall.ENOSPC, syscall.EPIPE, nil, syscall.ENOSPC /* the report */, syscall.EAGAIN, nil, nil,
+		}
 		out.set(func(int) error {
 			err := results[0]
 			results = results[1:]

@@ -77,7 +77,8 @@ func TestOtherUser(t *testing.T) {
 		accepted, dialled := pair(t, address[0], address[1], as)
 		var stranger *loopback.UntrustedError
 		if err := loopback.Trust(soon(t), accepted); !errors.As(err, &stranger) || stranger.User != otheruser.Nobody {
-			t.Errorf("Trust of a connection that another user dialed to %s returned %v, want an error that identifies the user", address[0], err)
+			t.Errorf("Trust of a connection that another user dialed to %s returned %v, want an error that identifies the user",
+				address[0], err)
 		}
 		if err := loopback.Trust(soon(t), dialled); err != nil {
 			t.Errorf("Trust of the accepting side returned %v, want nil", err)

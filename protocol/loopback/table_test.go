@@ -92,7 +92,8 @@ func TestTable(t *testing.T) {
 
 		listed, err := lookupProc(end, other)
 		if err != nil || listed != asked || asked.inode == 0 || asked.uid != uint32(os.Getuid()) {
-			t.Errorf("the kernel query returned %+v and the /proc list %+v, error %v; want the same socket of this user", asked, listed, err)
+			t.Errorf("the kernel query returned %+v and the /proc list %+v, error %v; want the same socket of this user",
+				asked, listed, err)
 		}
 		if s, err := lookupProc(end, netip.AddrPortFrom(other.Addr(), 1)); s != (socket{}) || err != nil {
 			t.Errorf("lookupProc of a missing connection = %+v, %v; want no socket and no error", s, err)
@@ -110,7 +111,11 @@ func TestFindInTable(t *testing.T) {
 	end := func(port uint16) netip.AddrPort {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
 	}
-	for port, want := range map[uint16]socket{0xA931: {state: 6}, 0xA932: {state: 1, uid: 1000, inode: 77}, 0xA933: {}} {
+	for port, want := range map[uint16]socket{
+		0xA931: {state: 6},
+		0xA932: {state: 1, uid: 1000, inode: 77},
+		0xA933: {},
+	} {
 		if s, ok := findInTable(table, end(port), end(0x159D)); s != want || ok != (want != socket{}) {
 			t.Errorf("port %x: %+v, %t", port, s, ok)
 		}

@@ -54,7 +54,8 @@ func TestUnixPeer(t *testing.T) {
 
 			err := SameNetwork(conn)
 			if errors.Is(err, syscall.ENOPROTOOPT) {
-				testskip.Missing(t, testskip.Sockets, errors.New("the network namespace of a socket is known only since Linux 5.14"))
+				testskip.Missing(t, testskip.Sockets,
+					errors.New("the network namespace of a socket is known only since Linux 5.14"))
 			}
 			if !errors.Is(err, c.network) {
 				t.Errorf("SameNetwork = %v, want %v", err, c.network)
@@ -90,7 +91,8 @@ func acceptChild(t *testing.T, attr *syscall.SysProcAttr) net.Conn {
 
 	err = cmd.Start()
 	if err != nil && attr != nil {
-		testskip.Missing(t, testskip.Root, fmt.Errorf("cannot start a process as another user or in a new namespace: %w", err))
+		testskip.Missing(t, testskip.Root,
+			fmt.Errorf("cannot start a process as another user or in a new namespace: %w", err))
 	}
 	must.OK(t, err)
 	t.Cleanup(func() { _ = cmd.Wait() })

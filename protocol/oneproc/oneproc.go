@@ -74,7 +74,13 @@ type governor struct {
 	lent  int // The number of running calls of Beside.
 }
 
-var process = &governor{setProcs: runtime.GOMAXPROCS, usedCPU: usedCPU, scanSize: scanSize, epoch: time.Now(), wake: make(chan struct{}, 1)}
+var process = &governor{
+	setProcs: runtime.GOMAXPROCS,
+	usedCPU:  usedCPU,
+	scanSize: scanSize,
+	epoch:    time.Now(),
+	wake:     make(chan struct{}, 1),
+}
 
 // Start lets the process drop to one P from now on, unless the user has set GOMAXPROCS. Call it at most once. Nothing
 // else may change the number of Ps afterward.

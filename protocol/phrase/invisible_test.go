@@ -22,8 +22,10 @@ func TestDescribeInvisible(t *testing.T) {
 		}
 	}
 
-	for _, text := range []string{"", "acme corp", "acme\t2026", "acme\x1f2026", "café", "cafe\u0301", "山田\u3000太郎", "می\u200cروم",
-		"അവന്\u200d", "\u0600١", "👩\u200d💻", "❤\ufe0f\u200d🔥", "🏴\U000e0067\U000e0062\U000e007f", "\xff"} {
+	for _, text := range []string{
+		"", "acme corp", "acme\t2026", "acme\x1f2026", "café", "cafe\u0301", "山田\u3000太郎", "می\u200cروم",
+		"അവന്\u200d", "\u0600١", "👩\u200d💻", "❤\ufe0f\u200d🔥", "🏴\U000e0067\U000e0062\U000e007f", "\xff",
+	} {
 		if got := DescribeInvisible(text); got != "" {
 			t.Errorf("%+q: got %q, want nothing", text, got)
 		}

@@ -109,7 +109,8 @@ func (e *Exchange) checkFirst(message []byte) error {
 
 	switch c := a.peek(); c {
 	case 'a':
-		return sqlstate.Fatalf(sqlstate.FeatureNotSupported, "client uses authorization identity, but it is not supported")
+		return sqlstate.Fatalf(sqlstate.FeatureNotSupported,
+			"client uses authorization identity, but it is not supported")
 	case ',':
 		a.skip()
 	default:
@@ -175,7 +176,8 @@ func (e *Exchange) checkBinding(a *attributes) error {
 			return err
 		}
 		if string(kind) != "tls-server-end-point" {
-			return sqlstate.Fatalf(sqlstate.ProtocolViolation, `unsupported SCRAM channel-binding type "%s"`, sanitizeText(kind))
+			return sqlstate.Fatalf(sqlstate.ProtocolViolation, `unsupported SCRAM channel-binding type "%s"`,
+				sanitizeText(kind))
 		}
 
 	default:
@@ -241,5 +243,6 @@ func (e *Exchange) checkBound(bound []byte) error {
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "SCRAM channel binding check failed")
 	}
 
-	return sqlstate.Fatalf(sqlstate.ProtocolViolation, "unexpected SCRAM channel-binding attribute in client-final-message")
+	return sqlstate.Fatalf(sqlstate.ProtocolViolation,
+		"unexpected SCRAM channel-binding attribute in client-final-message")
 }

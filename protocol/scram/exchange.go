@@ -38,7 +38,8 @@ type Exchange struct {
 func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error) {
 	e := &Exchange{binding: binding, plus: mechanism == SHA256Plus}
 	if mechanism != SHA256 && (!e.plus || binding == nil) {
-		return nil, sqlstate.Fatalf(sqlstate.ProtocolViolation, "client selected an invalid SASL authentication mechanism")
+		return nil, sqlstate.Fatalf(sqlstate.ProtocolViolation,
+			"client selected an invalid SASL authentication mechanism")
 	}
 
 	// Ignore the user name in the SCRAM message. As in PostgreSQL, the name in the startup packet is used.

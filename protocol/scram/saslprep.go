@@ -11,7 +11,8 @@ var (
 	prohibited = stringprep.Profile{
 		CheckBiDi: true,
 		Prohibits: []stringprep.Set{
-			stringprep.TableA1, stringprep.TableC1_2, stringprep.TableC2_1, stringprep.TableC2_2, stringprep.TableC3, stringprep.TableC4,
+			stringprep.TableA1, stringprep.TableC1_2, stringprep.TableC2_1, stringprep.TableC2_2,
+			stringprep.TableC3, stringprep.TableC4,
 			stringprep.TableC5, stringprep.TableC6, stringprep.TableC7, stringprep.TableC8, stringprep.TableC9,
 		},
 	}

@@ -49,9 +49,11 @@ func TestParseVerifierRejects(t *testing.T) {
 	good := NewVerifier("x").String()
 	for _, text := range []string{
 		"", "secret", "md5" + strings.Repeat("0", 32), scheme, scheme + "$", strings.ToLower(good),
-		strings.Replace(good, "4096", "", 1), strings.Replace(good, "4096", "0", 1), strings.Replace(good, "4096", "-1", 1),
+		strings.Replace(good, "4096", "", 1), strings.Replace(good, "4096", "0", 1),
+		strings.Replace(good, "4096", "-1", 1),
 		strings.Replace(good, "4096", "99999999999", 1), strings.Replace(good, "4096", "4096x", 1),
-		good[:len(good)-4], good + "AAAA", good + ":", strings.Replace(good, ":", "$", 1), strings.Replace(good, "4096:", "4096:!", 1),
+		good[:len(good)-4], good + "AAAA", good + ":", strings.Replace(good, ":", "$", 1),
+		strings.Replace(good, "4096:", "4096:!", 1),
 	} {
 		if v, ok := ParseVerifier(text); ok {
 			t.Errorf("%q read as %v", text, v)

@@ -81,7 +81,13 @@ func New(conn net.Conn, cfg Config) *Conn {
 		conn, timeout = loop, 0 // the event loop detects dead clients without a write deadline; see SetKeepAlive
 	}
 
-	c := &Conn{net: conn, loop: loop, cfg: cfg, in: newInput(conn, loop), out: output{dst: conn, loop: loop, timeout: timeout}}
+	c := &Conn{
+		net:  conn,
+		loop: loop,
+		cfg:  cfg,
+		in:   newInput(conn, loop),
+		out:  output{dst: conn, loop: loop, timeout: timeout},
+	}
 	c.SetKeepAlive(net.KeepAliveConfig{}, 0)
 	return c
 }

@@ -273,15 +273,18 @@ func TestRender(t *testing.T) {
 			"E SERROR VERROR C42P01 Mrelation \"s\" does not exist P16 "},
 		{&sqlstate.Error{Code: sqlstate.SyntaxError, Message: "m"}, "E SERROR VERROR C42601 Mm "},
 		{sqlstate.Fatalf(sqlstate.AdminShutdown, "m"), "E SFATAL VFATAL C57P01 Mm "},
-		{&sqlstate.Error{Severity: sqlstate.SeverityPanic, Code: sqlstate.InternalError, Message: "m"}, "E SPANIC VPANIC CXX000 Mm "},
-		{sqlstate.New(sqlstate.InvalidParameterValue, "m").WithDetail("d").WithHint("h"), "E SERROR VERROR C22023 Mm Dd Hh "},
+		{&sqlstate.Error{Severity: sqlstate.SeverityPanic, Code: sqlstate.InternalError, Message: "m"},
+			"E SPANIC VPANIC CXX000 Mm "},
+		{sqlstate.New(sqlstate.InvalidParameterValue, "m").WithDetail("d").WithHint("h"),
+			"E SERROR VERROR C22023 Mm Dd Hh "},
 		{sqlstate.Noticef(sqlstate.SuccessfulCompletion, "m"), "N SNOTICE VNOTICE C00000 Mm "},
 		{sqlstate.Warningf(sqlstate.Warning, "m"), "N SWARNING VWARNING C01000 Mm "},
 		{&sqlstate.Error{Severity: sqlstate.SeverityInfo, Code: "00000", Message: "m"}, "N SINFO VINFO C00000 Mm "},
 		{&sqlstate.Error{Severity: sqlstate.SeverityLog, Code: "00000", Message: "m"}, "N SLOG VLOG C00000 Mm "},
 		{&sqlstate.Error{Severity: sqlstate.SeverityDebug, Code: "00000", Message: "m"}, "N SDEBUG VDEBUG C00000 Mm "},
 		{sqlstate.New(sqlstate.InternalError, "m\x00Cnope"), "E SERROR VERROR CXX000 Mm "},
-		{&sqlstate.Error{Code: "XX000", Message: "m", Position: -1, Cause: errors.New("secret")}, "E SERROR VERROR CXX000 Mm "},
+		{&sqlstate.Error{Code: "XX000", Message: "m", Position: -1, Cause: errors.New("secret")},
+			"E SERROR VERROR CXX000 Mm "},
 	}
 
 	for _, tt := range tests {

@@ -16,8 +16,13 @@ import (
 // testdata was captured from psql, pgbench, pgx and lib/pq connecting to PostgreSQL 15.
 func FuzzStartup(f *testing.F) {
 	for _, seed := range [][]byte{
-		ordinary, join(sslRequest, ordinary), join(gssRequest, ordinary), packet(v32+7, "user\x00u\x00_pq_.x\x00\x00\x00"),
-		packet(cancelRequestCode, 1, "key4"), raw("GET / HTTP/1.1\r\n\r\n"), packet(2<<16, "user\x00\x00"),
+		ordinary,
+		join(sslRequest, ordinary),
+		join(gssRequest, ordinary),
+		packet(v32+7, "user\x00u\x00_pq_.x\x00\x00\x00"),
+		packet(cancelRequestCode, 1, "key4"),
+		raw("GET / HTTP/1.1\r\n\r\n"),
+		packet(2<<16, "user\x00\x00"),
 	} {
 		f.Add(seed)
 	}
@@ -86,10 +91,20 @@ func checkFatal(t *testing.T, err error) {
 // fatal error.
 func FuzzPassword(f *testing.F) {
 	for _, seed := range [][]byte{
-		message('p', "secret\x00"), message('p', "SCRAM-SHA-256\x00", 10, "n,,n=,r=xy"), message('p', "SCRAM-SHA-256\x00", -1),
-		message('p', "c=biws,r=xy,p=AAAA"), message('p'), announce('p', 1<<20), message('Q', "select 1\x00"), message('p', "X\x00", 99, "n"),
+		message('p', "secret\x00"),
+		message('p', "SCRAM-SHA-256\x00", 10, "n,,n=,r=xy"),
+		message('p', "SCRAM-SHA-256\x00", -1),
+		message('p', "c=biws,r=xy,p=AAAA"),
+		message('p'),
+		announce('p', 1<<20),
+		message('Q', "select 1\x00"),
+		message('p', "X\x00", 99, "n"),
 	} {
-		for _, kind := range []uint32{pgproto3.AuthTypeCleartextPassword, pgproto3.AuthTypeSASL, pgproto3.AuthTypeSASLContinue} {
+		for _, kind := range []uint32{
+			pgproto3.AuthTypeCleartextPassword,
+			pgproto3.AuthTypeSASL,
+			pgproto3.AuthTypeSASLContinue,
+		} {
 			f.Add(seed, kind)
 		}
 	}
@@ -125,7 +140,8 @@ func FuzzMessages(f *testing.F) {
 	for _, seed := range [][]byte{
 		message('Q', "select nextval('s')\x00"),
 		join(message('P', "s\x00select $1\x00", int16(1), 20), message('D', "Ss\x00"), message('S')),
-		join(message('B', "\x00s\x00", int16(1), int16(1), int16(2), -1, 2, "ab", int16(0)), message('E', "\x00", 0), message('H')),
+		join(message('B', "\x00s\x00", int16(1), int16(1), int16(2), -1, 2, "ab", int16(0)),
+			message('E', "\x00", 0), message('H')),
 		join(message('C', "Pp\x00"), message('X')), message('F', 1574, int16(0), int16(0), int16(0)),
 		join(message('d', "x"), message('c'), message('f', "x\x00")), announce('Q', 1<<20), message('y'),
 	} {

@@ -40,7 +40,9 @@ func TestKeepAlive(t *testing.T) {
 
 		var got [4]int
 		_ = raw.Control(func(fd uintptr) {
-			for i, option := range []int{unix.TCP_KEEPIDLE, unix.TCP_KEEPINTVL, unix.TCP_KEEPCNT, unix.TCP_USER_TIMEOUT} {
+			for i, option := range []int{
+				unix.TCP_KEEPIDLE, unix.TCP_KEEPINTVL, unix.TCP_KEEPCNT, unix.TCP_USER_TIMEOUT,
+			} {
 				got[i], _ = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, option)
 			}
 		})

@@ -253,7 +253,8 @@ func (c *Conn) SetEncoding(e *charset.Encoding) { c.encoding = e }
 func (c *Conn) encodeError(e *sqlstate.Error) (*sqlstate.Error, error) {
 	encoded := *e
 	for _, text := range [...]*string{
-		&encoded.Message, &encoded.Detail, &encoded.Hint, &encoded.Where, &encoded.Schema, &encoded.Table, &encoded.Constraint,
+		&encoded.Message, &encoded.Detail, &encoded.Hint, &encoded.Where, &encoded.Schema,
+		&encoded.Table, &encoded.Constraint,
 		&encoded.Column, &encoded.DataType, &encoded.InternalQuery,
 	} {
 		var err error

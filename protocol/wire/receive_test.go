@@ -47,7 +47,8 @@ func TestMalformed(t *testing.T) {
 		{name: "type 0", in: message(0), want: end("FATAL 08P01 invalid frontend message type 0")},
 		{name: "type 255", in: message(255), want: end("FATAL 08P01 invalid frontend message type 255")},
 		{name: "type before length", in: announce('y', 1), want: end("FATAL 08P01 invalid frontend message type 121")},
-		{name: "password out of turn", in: announce('p', 4), want: end("FATAL 08P01 invalid frontend message type 112")},
+		{name: "password out of turn", in: announce('p', 4),
+			want: end("FATAL 08P01 invalid frontend message type 112")},
 		{name: "length 0", in: announce('Q', 0), want: end(badLength), silent: true},
 		{name: "length 3", in: announce('Q', 3), want: end(badLength), silent: true},
 		{name: "length -1", in: announce('Q', 0xffffffff), want: end(badLength), silent: true},
@@ -71,11 +72,13 @@ func TestMalformed(t *testing.T) {
 		{name: "Flush with a body", in: message('H', "a"), want: extended(badFormat)},
 		{name: "Terminate with a body", in: message('X', "abc"), want: []string{"closed"}},
 
-		{name: "Describe of neither", in: message('D', "X\x00"), want: extended("ERROR 08P01 invalid DESCRIBE message subtype 88")},
+		{name: "Describe of neither", in: message('D', "X\x00"),
+			want: extended("ERROR 08P01 invalid DESCRIBE message subtype 88")},
 		{name: "Describe without body", in: message('D'), want: extended(noData)},
 		{name: "Describe without NUL", in: message('D', "S"), want: extended(badString)},
 		{name: "Describe with a tail", in: message('D', "S\x00a"), want: extended(badFormat)},
-		{name: "Close of neither", in: message('C', "X\x00"), want: extended("ERROR 08P01 invalid CLOSE message subtype 88")},
+		{name: "Close of neither", in: message('C', "X\x00"),
+			want: extended("ERROR 08P01 invalid CLOSE message subtype 88")},
 		{name: "Close without body", in: message('C'), want: extended(noData)},
 		{name: "Execute without body", in: message('E'), want: extended(badString)},
 		{name: "Execute cut short", in: message('E', "\x00\x00\x00"), want: extended(insufficient)},
@@ -84,19 +87,27 @@ func TestMalformed(t *testing.T) {
 		{name: "Parse without body", in: message('P'), want: extended(badString)},
 		{name: "Parse without NUL", in: message('P', "abc"), want: extended(badString)},
 		{name: "Parse cut short", in: message('P', "\x00select 1\x00"), want: extended(insufficient)},
-		{name: "Parse with fewer types than announced", in: message('P', "\x00select 1\x00", int16(5)), want: extended(insufficient)},
+		{name: "Parse with fewer types than announced", in: message('P', "\x00select 1\x00", int16(5)),
+			want: extended(insufficient)},
 		{name: "Parse with -1 types", in: message('P', "\x00select 1\x00", int16(-1)), want: extended(insufficient)},
 		{name: "Parse with a tail", in: message('P', "\x00select 1\x00", int16(0), "x"), want: extended(badFormat)},
-		{name: "Parse with invalid UTF-8 in its name", in: message('P', "\xff\x00select 1\x00", int16(0)), want: extended(badUTF8)},
-		{name: "Parse with invalid UTF-8", in: message('P', "\x00select '\xff'\x00", int16(0)), want: extended(badUTF8)},
+		{name: "Parse with invalid UTF-8 in its name", in: message('P', "\xff\x00select 1\x00", int16(0)),
+			want: extended(badUTF8)},
+		{name: "Parse with invalid UTF-8", in: message('P', "\x00select '\xff'\x00", int16(0)),
+			want: extended(badUTF8)},
 
 		{name: "Bind without body", in: message('B'), want: extended(badString)},
 		{name: "Bind without value", in: bind("\x00\x00", int16(0), int16(1), int16(0)), want: bound(insufficient)},
-		{name: "Bind with length -2", in: bind("\x00\x00", int16(0), int16(1), -2, int16(0)), want: bound(insufficient)},
-		{name: "Bind with a length beyond the end", in: bind("\x00\x00", int16(0), int16(1), 99, int16(0)), want: bound(insufficient)},
-		{name: "Bind with -1 formats", in: bind("\x00\x00", int16(-1), int16(1), 1, "1", int16(0)), want: bound(insufficient)},
-		{name: "Bind with -1 result formats", in: bind("\x00\x00", int16(0), int16(1), 1, "1", int16(-1)), want: bound(insufficient)},
-		{name: "Bind with a tail", in: bind("\x00\x00", int16(0), int16(1), 1, "1", int16(0), "zz"), want: bound(badFormat)},
+		{name: "Bind with length -2", in: bind("\x00\x00", int16(0), int16(1), -2, int16(0)),
+			want: bound(insufficient)},
+		{name: "Bind with a length beyond the end", in: bind("\x00\x00", int16(0), int16(1), 99, int16(0)),
+			want: bound(insufficient)},
+		{name: "Bind with -1 formats", in: bind("\x00\x00", int16(-1), int16(1), 1, "1", int16(0)),
+			want: bound(insufficient)},
+		{name: "Bind with -1 result formats", in: bind("\x00\x00", int16(0), int16(1), 1, "1", int16(-1)),
+			want: bound(insufficient)},
+		{name: "Bind with a tail", in: bind("\x00\x00", int16(0), int16(1), 1, "1", int16(0), "zz"),
+			want: bound(badFormat)},
 
 		{name: "FunctionCall without body", in: message('F'), want: simple(insufficient)},
 		{name: "CopyData outside COPY", in: message('d', "abc"), want: []string{"Z", "closed"}},
@@ -106,7 +117,11 @@ func TestMalformed(t *testing.T) {
 		{name: "what is skipped is not looked at", in: join(message('D', "X\x00"), message('E'), message('P', "abc")),
 			want: extended("ERROR 08P01 invalid DESCRIBE message subtype 88")},
 		{name: "but its frames are", in: join(message('D', "X\x00"), message('y')),
-			want: []string{"ERROR 08P01 invalid DESCRIBE message subtype 88", "FATAL 08P01 invalid frontend message type 121", "closed"}},
+			want: []string{
+				"ERROR 08P01 invalid DESCRIBE message subtype 88",
+				"FATAL 08P01 invalid frontend message type 121",
+				"closed",
+			}},
 		{name: "a bad Sync ends skipping", in: join(message('D', "X\x00"), message('S', "x")),
 			want: []string{"ERROR 08P01 invalid DESCRIBE message subtype 88", badFormat, "Z", "Z", "closed"}},
 	}
@@ -208,7 +223,8 @@ func TestReceive(t *testing.T) {
 		&pgproto3.CopyData{Data: []byte("x")},
 		&pgproto3.CopyDone{},
 		&pgproto3.CopyFail{Message: "m"},
-		&pgproto3.FunctionCall{Function: 1574, ArgFormatCodes: []uint16{0}, Arguments: [][]byte{[]byte("s"), nil}, ResultFormatCode: 1},
+		&pgproto3.FunctionCall{Function: 1574, ArgFormatCodes: []uint16{0},
+			Arguments: [][]byte{[]byte("s"), nil}, ResultFormatCode: 1},
 		&pgproto3.Query{String: strings.Repeat("x", 3*largeBuffer)},
 		&pgproto3.Terminate{},
 	}
@@ -225,7 +241,8 @@ func TestReceive(t *testing.T) {
 			if err != nil {
 				t.Fatalf("chunks of %d: %T: %v", chunk, want, err)
 			}
-			if reflect.TypeOf(got) != reflect.TypeOf(want) || string(encode(t, got, nil)) != string(encode(t, want, nil)) {
+			if reflect.TypeOf(got) != reflect.TypeOf(want) ||
+				string(encode(t, got, nil)) != string(encode(t, want, nil)) {
 				t.Errorf("chunks of %d: got %+v, want %+v", chunk, got, want)
 			}
 		}

@@ -34,13 +34,17 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 				}
 			}
 
-			for _, lengths := range [][]int{{1}, {smallBuffer}, {largeBuffer}, {7, 3000, 7, 20_000, 7}, {300_000, 7}, {7}} {
+			for _, lengths := range [][]int{
+				{1}, {smallBuffer}, {largeBuffer}, {7, 3000, 7, 20_000, 7}, {300_000, 7}, {7},
+			} {
 				send(lengths...)
 				idle(t, c)
 			}
 
 			for range 30 { // once the buffer size has adapted, each pipeline needs only one read
-				go func() { _, _ = client.Write(append(message('Q', strings.Repeat("x", 5000), "\x00"), message('S')...)) }()
+				go func() {
+					_, _ = client.Write(append(message('Q', strings.Repeat("x", 5000), "\x00"), message('S')...))
+				}()
 				for range 2 {
 					if _, err := c.Receive(); err != nil {
 						t.Fatal(err)

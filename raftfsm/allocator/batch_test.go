@@ -95,7 +95,8 @@ func TestBatchReachesLimit(t *testing.T) {
 	}
 
 	for _, f := range got[3:] {
-		wantCode(t, f.Err, sqlstate.SequenceGeneratorLimitExceeded, "nextval: reached maximum value of sequence \"s\" (3)")
+		wantCode(t, f.Err, sqlstate.SequenceGeneratorLimitExceeded,
+			"nextval: reached maximum value of sequence \"s\" (3)")
 	}
 
 	l.a.Stop()
@@ -125,10 +126,12 @@ func TestBatchUnderLock(t *testing.T) {
 	}
 
 	propose := func(ctx context.Context, c engine.Command) (engine.Result, error) { return l.propose(ctx, c) }
-	if _, err := s.TrySetVal(t.Context(), 1, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}}, propose); !errors.Is(err, ErrBlocked) {
+	if _, err := s.TrySetVal(t.Context(), 1, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}},
+		propose); !errors.Is(err, ErrBlocked) {
 		t.Error(err)
 	}
-	if _, err := s.TrySetVal(t.Context(), 2, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}}, propose); err != nil {
+	if _, err := s.TrySetVal(t.Context(), 2, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}},
+		propose); err != nil {
 		t.Error(err)
 	}
 

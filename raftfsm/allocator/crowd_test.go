@@ -47,10 +47,12 @@ func TestManyWaitersOnOneLock(t *testing.T) {
 		const n = 200
 		for _, exclusive := range []bool{true, false} {
 			if looked := crowd(t, n, exclusive, false); looked > 0 {
-				t.Errorf("exclusive %v: the deadlock check visited %d blockers for %d waiters that hold no contended lock, want 0", exclusive, looked, n)
+				t.Errorf("exclusive %v: the deadlock check visited %d blockers for %d waiters that hold no contended lock, want 0",
+					exclusive, looked, n)
 			}
 			if looked := crowd(t, n, exclusive, true); looked > n*(n+1) {
-				t.Errorf("exclusive %v: the deadlock check visited %d blockers for %d waiters that hold contended locks, want at most n*(n+1)", exclusive, looked, n)
+				t.Errorf("exclusive %v: the deadlock check visited %d blockers for %d waiters that hold contended locks, want at most n*(n+1)",
+					exclusive, looked, n)
 			}
 		}
 	})
@@ -116,7 +118,8 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 		want := closesCycle(l, owner, k, exclusive)
 		_, _, err := l.acquireTag(a, owner, k, TagRequest{Exclusive: exclusive})
 		if (err != nil) != want {
-			t.Fatalf("seed %d: owner %d requested %v, exclusive %v: got %v, want deadlock: %v", seed, owner, k, exclusive, err, want)
+			t.Fatalf("seed %d: owner %d requested %v, exclusive %v: got %v, want deadlock: %v",
+				seed, owner, k, exclusive, err, want)
 		}
 		if want {
 			circles++

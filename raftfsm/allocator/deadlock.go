@@ -138,7 +138,8 @@ func (l *locks) findCycle(w wait) []link {
 func deadlock(cycle []link) *sqlstate.Error {
 	lines := make([]string, len(cycle))
 	for i, s := range cycle {
-		lines[i] = fmt.Sprintf("Process %d waits for %s; blocked by process %d.", pid(s.w.ownerID()), s.w.describe(), pid(s.blocker))
+		lines[i] = fmt.Sprintf("Process %d waits for %s; blocked by process %d.",
+			pid(s.w.ownerID()), s.w.describe(), pid(s.blocker))
 	}
 
 	return sqlstate.New(sqlstate.DeadlockDetected, "deadlock detected").

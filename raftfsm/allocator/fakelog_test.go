@@ -156,7 +156,10 @@ func (l *fakeLog) stop() {
 // commit applies one write to the sequence's database.
 func (l *fakeLog) commit(w engine.Write) engine.Result {
 	l.t.Helper()
-	r, err := l.propose(context.Background(), &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{w}})
+	r, err := l.propose(context.Background(), &engine.Commit{
+		Database: engine.PostgresDatabase,
+		Writes:   []engine.Write{w},
+	})
 	if err != nil {
 		l.t.Error(err)
 	}
@@ -221,7 +224,8 @@ func (l *fakeLog) drop(s *Sequence) {
 // waitLimit is how long a helper waits for the allocator, in real or virtual time.
 const waitLimit = 20 * time.Second
 
-var errWaitLimit = sqlstate.Errorf(sqlstate.QueryCanceled, "the allocator has not answered the test within %v", waitLimit)
+var errWaitLimit = sqlstate.Errorf(sqlstate.QueryCanceled,
+	"the allocator has not answered the test within %v", waitLimit)
 
 // bounded returns the context for one request, which fails with errWaitLimit if it has to wait too long.
 func bounded(t testing.TB) context.Context {

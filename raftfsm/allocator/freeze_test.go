@@ -34,7 +34,12 @@ var freezingCommands = map[string]func(*Sequence) engine.Command{
 		return commitOf(s, &engine.DropSequence{OID: s.id.Sequence, Expect: s.def.Version})
 	},
 	"restart": func(s *Sequence) engine.Command {
-		return commitOf(s, &engine.PutSequence{Sequence: *s.def, Expect: s.def.Version, Move: engine.MoveTo, Position: &sequence.State{LastValue: 1}})
+		return commitOf(s, &engine.PutSequence{
+			Sequence: *s.def,
+			Expect:   s.def.Version,
+			Move:     engine.MoveTo,
+			Position: &sequence.State{LastValue: 1},
+		})
 	},
 }
 
@@ -42,7 +47,9 @@ var freezingCommands = map[string]func(*Sequence) engine.Command{
 func (l *fakeLog) hold(c engine.Command) (fail func(error)) {
 	outcome := make(chan error)
 	go func() {
-		_, _ = l.a.Execute(context.Background(), 1, c, func(engine.Command) (engine.Result, error) { return engine.Result{}, <-outcome })
+		_, _ = l.a.Execute(context.Background(), 1, c, func(engine.Command) (engine.Result, error) {
+			return engine.Result{}, <-outcome
+		})
 	}()
 
 	synctest.Wait()
@@ -68,8 +75,12 @@ var requests = map[string]func(context.Context, *fakeLog, *Sequence) bool{
 		s.NextBatch(ctx, []uint64{2}, out)
 		return out[0].Err == nil
 	},
-	"batch without waiting": func(_ context.Context, _ *fakeLog, s *Sequence) bool { return s.TryNextBatch(2, make([]Fetch, 1)) },
-	"node cache":            func(ctx context.Context, _ *fakeLog, s *Sequence) bool { return s.NextAhead(ctx, 5).Err == nil },
+	"batch without waiting": func(_ context.Context, _ *fakeLog, s *Sequence) bool {
+		return s.TryNextBatch(2, make([]Fetch, 1))
+	},
+	"node cache": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
+		return s.NextAhead(ctx, 5).Err == nil
+	},
 	"offline cache": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
 		return s.StartTopUp(ctx, TopUp{Target: 5}).Wait(ctx).Err == nil
 	},
@@ -275,7 +286,9 @@ func TestCanceledFreezeLeavesNothingFrozen(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 
-		_, err := l.a.Execute(ctx, 1, copyOf(busy), func(engine.Command) (engine.Result, error) { panic("the command was proposed") })
+		_, err := l.a.Execute(ctx, 1, copyOf(busy), func(engine.Command) (engine.Result, error) {
+			panic("the command was proposed")
+		})
 		wantCode(t, err, sqlstate.QueryCanceled, "")
 
 		value(t, busy, 1)

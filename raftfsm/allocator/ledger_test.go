@@ -66,7 +66,9 @@ func TestWrongValuesStopTheNode(t *testing.T) {
 		})
 
 		t.Run(name+" is not reserved", func(t *testing.T) {
-			wantStop(t, invariant.WithinReservation, "the reservation ends at 100 (is_called=true)", func(l *fakeLog, s *Sequence) {
+			wantStop(t, invariant.WithinReservation, "the reservation ends at 100 (is_called=true)", func(
+				l *fakeLog, s *Sequence,
+			) {
 				loseReservation(l, s)
 				request(s)
 			})
@@ -177,7 +179,12 @@ func wantStop(t *testing.T, rule invariant.Rule, text string, f func(*fakeLog, *
 // A false alarm would end the test process.
 func TestLegalHistories(t *testing.T) {
 	for _, increment := range []int64{1, -1, 7, -7, math.MaxInt64, math.MinInt64} {
-		for _, bounds := range [][2]int64{{1, 300}, {math.MinInt64, math.MinInt64 + 300}, {math.MaxInt64 - 300, math.MaxInt64}, {math.MinInt64, math.MaxInt64}} {
+		for _, bounds := range [][2]int64{
+			{1, 300},
+			{math.MinInt64, math.MinInt64 + 300},
+			{math.MaxInt64 - 300, math.MaxInt64},
+			{math.MinInt64, math.MaxInt64},
+		} {
 			for _, cycle := range []bool{false, true} {
 				l := newFakeLog(t, DefaultPrelogMax, nil)
 				s := l.create("s", func(p *sequence.Params) {
@@ -227,7 +234,9 @@ func legalStep(t *testing.T, l *fakeLog, s *Sequence, step int) *Sequence {
 	at := exact(t, s)
 	switch {
 	case step%13 == 12:
-		l.alter(s, &at, func(def *engine.Sequence) { def.Params.Increment = -max(def.Params.Increment, -math.MaxInt64) })
+		l.alter(s, &at, func(def *engine.Sequence) {
+			def.Params.Increment = -max(def.Params.Increment, -math.MaxInt64)
+		})
 	case step%7 == 6 && err == nil:
 		_, err := s.SetVal(ctx, 1, sequence.State{LastValue: first.First, IsCalled: step%2 == 0})
 		if err != nil {

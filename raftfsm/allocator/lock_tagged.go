@@ -164,7 +164,9 @@ func (l *locks) holds(owner uint64, tag engine.LockTag, mode engine.LockModes) b
 //   - All results are nil if the lock is unavailable and the request must not wait.
 //   - The channel grace is set if a new leader is not granting advisory locks yet (see StartGracePeriod). The
 //     caller must retry when the channel is closed.
-func (l *locks) acquireTag(a *Allocator, owner uint64, tag engine.LockTag, r TagRequest) (w *tagWaiter, grace chan struct{}, err error) {
+func (l *locks) acquireTag(
+	a *Allocator, owner uint64, tag engine.LockTag, r TagRequest,
+) (w *tagWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 

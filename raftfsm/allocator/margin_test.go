@@ -22,7 +22,12 @@ type overdueArchive struct {
 func (x *overdueArchive) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	def, pos, _ := x.log.Sequence(id)
 	reach := sequence.State{LastValue: x.reach.Load(), IsCalled: true}
-	return attachment.Cover{Epoch: pos.Epoch + x.ahead.Load(), Margin: 800, Reach: reach, Excess: sequence.Skipped(def.Params, reach, pos.State)}, true
+	return attachment.Cover{
+		Epoch:  pos.Epoch + x.ahead.Load(),
+		Margin: 800,
+		Reach:  reach,
+		Excess: sequence.Skipped(def.Params, reach, pos.State),
+	}, true
 }
 
 func (x *overdueArchive) AwaitWrite(context.Context) error { return x.Overdue() }
@@ -97,7 +102,10 @@ func TestNodeCacheLeavesMarginToOthers(t *testing.T) {
 	x.advance(800)
 
 	s := offlineSequence(l, 60, 1<<40)
-	for _, f := range []Fetch{s.NextAhead(bounded(t), 5000), s.StartTopUp(bounded(t), TopUp{Target: 5000}).Wait(bounded(t))} {
+	for _, f := range []Fetch{
+		s.NextAhead(bounded(t), 5000),
+		s.StartTopUp(bounded(t), TopUp{Target: 5000}).Wait(bounded(t)),
+	} {
 		if f.Err != nil || f.Block.Count() > 100 {
 			t.Errorf("%+v", f)
 		}

@@ -19,12 +19,14 @@ func TestRanges(t *testing.T) {
 		ask    []uint64
 		want   []taken // A zero element means error 2200H (sequence_generator_limit_exceeded).
 	}{
-		"plain":        {nil, []uint64{5, 1 << 40, 1}, []taken{{1, 5}, {6, 5 + 1<<40}, {6 + 1<<40, 6 + 1<<40}}},
-		"CACHE":        {func(p *sequence.Params) { p.Cache = 20 }, []uint64{3, 30}, []taken{{1, 3}, {4, 33}}},
-		"at the end":   {func(p *sequence.Params) { p.Max = 10 }, []uint64{8, 8, 1}, []taken{{1, 8}, {9, 10}, {}}},
-		"CYCLE":        {func(p *sequence.Params) { p.Max, p.Cycle = 10, true }, []uint64{8, 8, 8}, []taken{{1, 8}, {9, 10}, {1, 8}}},
-		"INCREMENT 3":  {func(p *sequence.Params) { p.Increment = 3 }, []uint64{2, 3}, []taken{{1, 4}, {7, 13}}},
-		"all there is": {func(p *sequence.Params) { p.Max = 1<<63 - 1 }, []uint64{1<<63 - 1, 1}, []taken{{1, 1<<63 - 1}, {}}},
+		"plain":      {nil, []uint64{5, 1 << 40, 1}, []taken{{1, 5}, {6, 5 + 1<<40}, {6 + 1<<40, 6 + 1<<40}}},
+		"CACHE":      {func(p *sequence.Params) { p.Cache = 20 }, []uint64{3, 30}, []taken{{1, 3}, {4, 33}}},
+		"at the end": {func(p *sequence.Params) { p.Max = 10 }, []uint64{8, 8, 1}, []taken{{1, 8}, {9, 10}, {}}},
+		"CYCLE": {func(p *sequence.Params) { p.Max, p.Cycle = 10, true },
+			[]uint64{8, 8, 8}, []taken{{1, 8}, {9, 10}, {1, 8}}},
+		"INCREMENT 3": {func(p *sequence.Params) { p.Increment = 3 }, []uint64{2, 3}, []taken{{1, 4}, {7, 13}}},
+		"all there is": {func(p *sequence.Params) { p.Max = 1<<63 - 1 }, []uint64{1<<63 - 1, 1},
+			[]taken{{1, 1<<63 - 1}, {}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newFakeLog(t, DefaultPrelogMax, nil)

@@ -18,7 +18,8 @@ func TestLockNeedsRecheck(t *testing.T) {
 	want := func(when string, s *Sequence, wantNeeded bool, wantIndex uint64) {
 		t.Helper()
 		if needed, cached, index := s.NeedsRecheck(); needed != wantNeeded || !cached || index != wantIndex {
-			t.Errorf("%s: NeedsRecheck = %t, %t, %d; want %t, true, %d", when, needed, cached, index, wantNeeded, wantIndex)
+			t.Errorf("%s: NeedsRecheck = %t, %t, %d; want %t, true, %d",
+				when, needed, cached, index, wantNeeded, wantIndex)
 		}
 	}
 

@@ -63,10 +63,12 @@ func TestIdleSequencesRelease(t *testing.T) {
 		l.lead(DefaultPrelogMax)
 		a, b = l.a.Sequence(a.id), l.a.Sequence(b.id)
 		if v := value(t, a, 1); v <= lastA+1 || v > lastA+2+sequence.LogVals {
-			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation", v, lastA+1)
+			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation",
+				v, lastA+1)
 		}
 		if v := value(t, b, 1); v >= lastB || v < lastB-3*(1+sequence.LogVals) {
-			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation", v, lastB)
+			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation",
+				v, lastB)
 		}
 
 		l.stop()

@@ -95,7 +95,10 @@ func TestGroupCommit(t *testing.T) {
 			t.Errorf("32 clients needed %d entries for 100 calls each", n)
 		}
 
-		for _, want := range []sequence.Block{{First: 3211, Last: 3360, Increment: 1}, {First: 3361, Last: 3410, Increment: 1}} {
+		for _, want := range []sequence.Block{
+			{First: 3211, Last: 3360, Increment: 1},
+			{First: 3361, Last: 3410, Increment: 1},
+		} {
 			got, _, err := s.NextBlock(t.Context(), 1, 150)
 			n := l.entries.Swap(0)
 			if got != want || err != nil || n != 1 || l.position(s.id).State.LastValue != want.Last {

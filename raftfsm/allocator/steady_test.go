@@ -88,7 +88,8 @@ func TestSteadyUseAfterHeavyLoad(t *testing.T) {
 			time.Sleep(pause)
 			waited, skipped := callFor(t, l, s, 50, 20*time.Second)
 			if waited > 0 || (pause > 0 && skipped > sequence.LogVals) {
-				t.Errorf("after a pause of %v, %d calls waited, and a crash could skip %d values", pause, waited, skipped)
+				t.Errorf("after a pause of %v, %d calls waited, and a crash could skip %d values",
+					pause, waited, skipped)
 			}
 		})
 	}

@@ -59,7 +59,13 @@ func (w *fakeWall) Run(ctx context.Context, checked func()) {
 func withTimeOrder(t *testing.T, latency time.Duration, test func(*testing.T, *fakeLog, *Sequence, *fakeWall)) {
 	synctest.Test(t, func(t *testing.T) {
 		wall := &fakeWall{t: t}
-		l := &fakeLog{t: t, store: engine.NewStore(), index: 10, wall: wall, delay: func() time.Duration { return latency }}
+		l := &fakeLog{
+			t:     t,
+			store: engine.NewStore(),
+			index: 10,
+			wall:  wall,
+			delay: func() time.Duration { return latency },
+		}
 		l.lead(DefaultPrelogMax)
 		defer l.crash()
 		test(t, l, l.createTimed("events"), wall)
@@ -69,7 +75,11 @@ func withTimeOrder(t *testing.T, latency time.Duration, test func(*testing.T, *f
 func (l *fakeLog) createTimed(name string) *Sequence {
 	s := l.create(name, nil)
 	l.alter(s, &sequence.State{LastValue: 1}, func(def *engine.Sequence) {
-		def.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, TimeEpoch: testLayout.Epoch, Shift: testLayout.Shift}}
+		def.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+			Values:    engine.TimeValues,
+			TimeEpoch: testLayout.Epoch,
+			Shift:     testLayout.Shift,
+		}}
 	})
 	return s
 }
@@ -105,13 +115,16 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 				if !s.TryNextBatch(1, out) {
 					s.NextBatch(bounded(t), []uint64{1, 1, 1}, out)
 				}
-				return took(sequence.Block{First: out[0].Block.First, Last: out[2].Block.Last, Increment: 1}, 0, out[2].Err)
+				return took(sequence.Block{First: out[0].Block.First, Last: out[2].Block.Last, Increment: 1},
+					0, out[2].Err)
 			}
 
 			for _, pause := range []time.Duration{0, 7 * time.Millisecond, 2 * time.Second, 2 * renewFor} {
 				for _, allocate := range []func() int64{
-					func() int64 { return took(s.Next(bounded(t), 1)) }, func() int64 { return took(s.NextBlock(bounded(t), 1, 100)) },
-					func() int64 { return took(s.NextRange(bounded(t), 1, 1000, false)) }, batch,
+					func() int64 { return took(s.Next(bounded(t), 1)) },
+					func() int64 { return took(s.NextBlock(bounded(t), 1, 100)) },
+					func() int64 { return took(s.NextRange(bounded(t), 1, 1000, false)) },
+					batch,
 				} {
 					time.Sleep(pause)
 					onTime(t, allocate)
@@ -273,7 +286,8 @@ func TestConcurrentRangesStayNearTheClock(t *testing.T) {
 		_, stored, _ := l.Sequence(s.id)
 		ahead := testLayout.Time(stored.State.LastValue) - time.Now().UnixMilli()
 		if granted.Load() != 2 || ahead > 51_000 {
-			t.Errorf("%d ranges of 25 s were granted, and the Raft log is %d ms ahead of the clock", granted.Load(), ahead)
+			t.Errorf("%d ranges of 25 s were granted, and the Raft log is %d ms ahead of the clock",
+				granted.Load(), ahead)
 		}
 	})
 }

@@ -44,7 +44,13 @@ type alteration struct {
 // which it ended, because the next epoch would repeat such a value.
 func (a *auditor) check() {
 	def, _, _ := a.log.Sequence(a.s.id)
-	s := history.Sequence{Name: def.Name, Increment: def.Params.Increment, Min: def.Params.Min, Max: def.Params.Max, Resets: true}
+	s := history.Sequence{
+		Name:      def.Name,
+		Increment: def.Params.Increment,
+		Min:       def.Params.Min,
+		Max:       def.Params.Max,
+		Resets:    true,
+	}
 	if err := history.Check(s, a.calls.Calls()).Err(); err != nil { // The allocator itself has no caches, so the order is strict.
 		a.t.Error(err)
 	}
@@ -125,7 +131,9 @@ func TestWorkload(t *testing.T) {
 
 			random := seeded.New(t)
 			delays := seeded.Fork(random)
-			l := newFakeLog(t, prelog, func() time.Duration { return time.Duration(delays.IntN(300)) * time.Microsecond })
+			l := newFakeLog(t, prelog, func() time.Duration {
+				return time.Duration(delays.IntN(300)) * time.Microsecond
+			})
 			var audits []*auditor
 			for i, cache := range []int64{1, 1, 10, 1000} {
 				s := l.create(fmt.Sprint("s", i), func(p *sequence.Params) {
@@ -183,7 +191,9 @@ func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool
 
 // runRound runs sessions until they have performed the given number of operations, so that a slow machine tests as much
 // as a fast one. It then stops the allocator.
-func runRound(t *testing.T, random *rand.Rand, l *fakeLog, audits []*auditor, sessions int, operations uint64, clean bool) {
+func runRound(
+	t *testing.T, random *rand.Rand, l *fakeLog, audits []*auditor, sessions int, operations uint64, clean bool,
+) {
 	t.Helper()
 
 	var wg sync.WaitGroup
@@ -237,7 +247,10 @@ func step(random *rand.Rand, l *fakeLog, audits []*auditor, a *auditor, owner ui
 	case n < 2:
 		a.setsBegun.Add(1)
 		defer a.setsEnded.Add(1)
-		_, err := a.s.SetVal(ctx, owner, sequence.State{LastValue: int64(1 + random.IntN(1000)), IsCalled: random.IntN(2) == 0})
+		_, err := a.s.SetVal(ctx, owner, sequence.State{
+			LastValue: int64(1 + random.IntN(1000)),
+			IsCalled:  random.IntN(2) == 0,
+		})
 		return err
 	case n < 4:
 		return alter(ctx, random, l, a, owner)

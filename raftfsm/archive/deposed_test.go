@@ -55,13 +55,17 @@ func TestDeposedLeaderCausesNoFence(t *testing.T) {
 		began := time.Now()
 		now := func() time.Duration { return time.Since(began) }
 		a := archive.New(archive.Config{
-			Options:       archive.Options{Store: memstore.New("here")},
-			Cluster:       "c",
-			FSM:           l.fsm,
-			Logger:        slog.New(slog.DiscardHandler),
-			Now:           now,
-			Wall:          time.Now,
-			Clock:         wallclock.New(wallclock.Config{Wall: time.Now, Monotonic: now, Voters: func() []wallclock.Voter { return nil }}),
+			Options: archive.Options{Store: memstore.New("here")},
+			Cluster: "c",
+			FSM:     l.fsm,
+			Logger:  slog.New(slog.DiscardHandler),
+			Now:     now,
+			Wall:    time.Now,
+			Clock: wallclock.New(wallclock.Config{
+				Wall:      time.Now,
+				Monotonic: now,
+				Voters:    func() []wallclock.Voter { return nil },
+			}),
 			Entry:         l.entry,
 			Followed:      func() bool { return true },
 			NonVoter:      func() bool { return false },
@@ -94,7 +98,12 @@ func TestDeposedLeaderCausesNoFence(t *testing.T) {
 // A starting node passes through the attached state while it applies a log that ends with a detach.
 func TestMissingOptionIsJudgedOnlyByALeader(t *testing.T) {
 	l := &scriptedLog{fsm: raftfsm.New("c")}
-	a := archive.New(archive.Config{FSM: l.fsm, Now: func() time.Duration { return 0 }, Followed: func() bool { return false }, Decided: func() {}})
+	a := archive.New(archive.Config{
+		FSM:      l.fsm,
+		Now:      func() time.Duration { return 0 },
+		Followed: func() bool { return false },
+		Decided:  func() {},
+	})
 	defer a.Stop()
 
 	for _, kind := range []attachment.Kind{attachment.NoteBegin, attachment.NoteAttach} {

@@ -133,10 +133,12 @@ func TestDetachedClusterStopsOnEvidence(t *testing.T) {
 		meanwhile func(s, copied *server) // The copy was made just before the detach.
 		stops     bool
 	}{
-		"nothing":      {func(_, _ *server) {}, false},
-		"table reused": {func(s, _ *server) { s.store.SetRows(newServer(s.t, memstore.New("here")).start().store.Rows()) }, false},
-		"restored":     {func(s, _ *server) { s.replacement().start() }, true},
-		"continued":    {func(_, c *server) { c.start() }, true},
+		"nothing": {func(_, _ *server) {}, false},
+		"table reused": {func(s, _ *server) {
+			s.store.SetRows(newServer(s.t, memstore.New("here")).start().store.Rows())
+		}, false},
+		"restored":  {func(s, _ *server) { s.replacement().start() }, true},
+		"continued": {func(_, c *server) { c.start() }, true},
 		"closed later": {func(_, c *server) {
 			c.start().wantKeys(1, 20)
 			c.detach()

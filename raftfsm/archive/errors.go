@@ -82,7 +82,8 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 			WithHint("%s %s", unusableAdvice, elsewhereAdvice)
 	case tip.stage == closed:
 		return problem("the archive at %s is closed, because cluster %s was detached from it", target, tip.cluster).
-			WithHint("If the cluster has a newer archive, name that in --archive. %s %s", unusableAdvice, elsewhereAdvice)
+			WithHint("If the cluster has a newer archive, name that in --archive. %s %s",
+				unusableAdvice, elsewhereAdvice)
 	}
 
 	return nil
@@ -103,7 +104,8 @@ func errUsed(target string, v view, tip candidate, restore string, d hold.Decisi
 	}
 
 	e.Hint = "If that cluster is lost, " + hold.Restore + ". " +
-		"To restore this archive, start all nodes with empty data directories and --archive-restore " + tip.cluster + ". "
+		"To restore this archive, start all nodes with empty data directories and --archive-restore " +
+		tip.cluster + ". "
 
 	newer, hasNewer := v.newerThan(tip)
 	switch {

@@ -436,7 +436,10 @@ func TestRestoreAfterEventNeedsHold(t *testing.T) {
 
 func TestRestoreWithoutProofNeedsHold(t *testing.T) {
 	hide := func(*memstore.Store) {}
-	for reason, after := range map[string]func(*memstore.Store){"has restarted": (*memstore.Store).Restart, "could not read": hide} {
+	for reason, after := range map[string]func(*memstore.Store){
+		"has restarted":  (*memstore.Store).Restart,
+		"could not read": hide,
+	} {
 		withServer(t, func(t *testing.T, s *server) {
 			if reason == "could not read" {
 				s.store.Become(func(o *attachment.Origin) { o.Timeline = 0 })

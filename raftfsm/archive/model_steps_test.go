@@ -15,7 +15,8 @@ func (m model) next(from world) (steps []step) {
 	try := func(what string, faults uint8, possible func(*world) bool) {
 		s = step{world: from, what: what}
 		s.faults += faults
-		if s.faults <= m.faults && possible(&s.world) && s.now <= 1+2*m.appends && s.restarts <= 1 && int(s.marks) < len(s.backup.ends) {
+		if s.faults <= m.faults && possible(&s.world) && s.now <= 1+2*m.appends &&
+			s.restarts <= 1 && int(s.marks) < len(s.backup.ends) {
 			steps = append(steps, s)
 		}
 	}
@@ -28,7 +29,9 @@ func (m model) next(from world) (steps []step) {
 		try(who+"returns a value", 0, func(w *world) bool { return m.allocate(w, &w.processes[i], &s.violation) })
 		try(who+"reads the archive", 0, func(w *world) bool { return m.read(w, &w.processes[i], false, &s.violation) })
 		if m.history(&from.processes[i], false).writing {
-			try(who+"reads the archive after a pause", 0, func(w *world) bool { return m.read(w, &w.processes[i], true, &s.violation) })
+			try(who+"reads the archive after a pause", 0, func(w *world) bool {
+				return m.read(w, &w.processes[i], true, &s.violation)
+			})
 		}
 
 		try(who+"appends its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], true) })
@@ -125,7 +128,12 @@ func (p *modelProcess) log() {
 
 func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
 	g := grounds{
-		evidence: evidence{decided: true, polled: true, verified: p.verified || m.trustsDisk, unreadable: !w.hasPrimary()},
+		evidence: evidence{
+			decided:    true,
+			polled:     true,
+			verified:   p.verified || m.trustsDisk,
+			unreadable: !w.hasPrimary(),
+		},
 		phase:    p.phase,
 		leads:    true,
 		hasStore: true,
@@ -214,7 +222,8 @@ func (w *world) hidesEvidence(p *modelProcess, v view, chosen candidate) bool {
 	shown := slices.ContainsFunc(v.copies, func(c candidate) bool {
 		return h.ahead(c) && (c.began() >= h.wrote || c.origin == h.Origin) && c.cluster != h.Replaced
 	})
-	return !shown && (!chosen.native() || chosen.Origin.Timeline >= uint64(p.timeline) || (p.followed && len(v.silent) == 0))
+	return !shown &&
+		(!chosen.native() || chosen.Origin.Timeline >= uint64(p.timeline) || (p.followed && len(v.silent) == 0))
 }
 
 // write appends a record, and logs the heartbeat that reports it.
@@ -229,7 +238,13 @@ func (m model) write(w *world, p *modelProcess, whole bool) bool {
 	}
 
 	w.now += 2
-	r := modelRecord{modelLog: host.tip.modelLog, written: w.now, timeline: host.timeline, arrived: p.arrived, owed: p.owed}
+	r := modelRecord{
+		modelLog: host.tip.modelLog,
+		written:  w.now,
+		timeline: host.timeline,
+		arrived:  p.arrived,
+		owed:     p.owed,
+	}
 	if m.forgetsDebt {
 		r.owed = 0
 	}
@@ -306,7 +321,10 @@ func (m model) restore(w *world) bool {
 	l.onHold = !m.neverDoubts && v.decide(c, false).Hold
 	host.tip = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}
 	host.restarted = false
-	w.processes[1] = modelProcess{modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1}, up: true}
+	w.processes[1] = modelProcess{
+		modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1},
+		up:        true,
+	}
 	w.backup = modelDisk{}
 
 	return true
@@ -317,7 +335,8 @@ func (m model) restore(w *world) bool {
 func (w *world) rehearse() bool {
 	first := &w.processes[0]
 	host := &w.hosts[1]
-	if first.at != 1 || first.timeline != 1 || first.phase != attachment.Attached || w.processes[1].up || !host.up || host.timeline == 0 {
+	if first.at != 1 || first.timeline != 1 || first.phase != attachment.Attached ||
+		w.processes[1].up || !host.up || host.timeline == 0 {
 		return false
 	}
 

@@ -88,7 +88,12 @@ type model struct {
 // These are values of model.after. A drill occurs only there, because it would multiply the number of states.
 var (
 	aDrill    = []string{"the standby is promoted", drillStep}
-	aFailover = []string{"the standby is promoted", "the first host crashes", "the first process reads the archive", "the first process appends its log"}
+	aFailover = []string{
+		"the standby is promoted",
+		"the first host crashes",
+		"the first process reads the archive",
+		"the first process appends its log",
+	}
 )
 
 type step struct {
@@ -219,8 +224,15 @@ func TestModelFindsMistakes(t *testing.T) {
 	testskip.Sequential(t)
 
 	const duplicate, fenced = "is returned again", "is fenced"
-	quick := []string{"a disk is trusted", "the first host is used", "a restore never doubts", "superseded is not stored",
-		"clocks judge a writing leader", "no clock is read", "any primary will do"}
+	quick := []string{
+		"a disk is trusted",
+		"the first host is used",
+		"a restore never doubts",
+		"superseded is not stored",
+		"clocks judge a writing leader",
+		"no clock is read",
+		"any primary will do",
+	}
 	for name, c := range testskip.NamedCases(t, quick, map[string]struct {
 		model
 		want string

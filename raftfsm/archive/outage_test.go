@@ -112,7 +112,10 @@ func TestTimeOrderedInLongOutage(t *testing.T) {
 func TestWorkerIDOfReplacedCluster(t *testing.T) {
 	withServer(t, func(t *testing.T, old *server) {
 		const duration = 30 * time.Second
-		lease := engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Millis: duration.Milliseconds()}}
+		lease := engine.WorkerRequest{
+			Do: engine.WorkerLease,
+			ID: engine.WorkerID{Pool: "p", Millis: duration.Milliseconds()},
+		}
 		held, err := old.start().populate().worker(lease)
 		old.must(err)
 		old.link.Down.Store(true)

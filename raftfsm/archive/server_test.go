@@ -146,7 +146,14 @@ func (s *server) populate() *server {
 				Owner:       engine.BootstrapSuperuser,
 				Persistence: engine.Permanent,
 				Options:     o,
-				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1},
+				Params: sequence.Params{
+					Type:      sequence.BigInt,
+					Start:     1,
+					Increment: 1,
+					Min:       1,
+					Max:       math.MaxInt64,
+					Cache:     1,
+				},
 			},
 		}
 	}
@@ -154,8 +161,12 @@ func (s *server) populate() *server {
 	_, err := s.Commit(s.t.Context(), 1, &engine.Commit{
 		Database: engine.PostgresDatabase,
 		Writes: []engine.Write{
-			&engine.Put{Object: logtest.KeysExtension()}, put(plain, "plain", nil), put(keyed, "keyed", nil),
-			put(timed, "timed", &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: shift}})},
+			&engine.Put{Object: logtest.KeysExtension()},
+			put(plain, "plain", nil),
+			put(keyed, "keyed", nil),
+			put(timed, "timed", &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues,
+				Shift: shift}}),
+		},
 	})
 
 	s.must(err)

@@ -27,7 +27,9 @@ func (c *coder) archiveNote(o *attachment.Note) {
 
 // needsChecksFormat reports whether a note, which may be nil, requires engine.ChecksFormat.
 func needsChecksFormat(o *attachment.Note) bool {
-	return o != nil && (o.Kind > attachment.NoteFence || o.Origin != attachment.Origin{} || (o.Kind == attachment.NoteHeartbeat && o.Target != ""))
+	return o != nil &&
+		(o.Kind > attachment.NoteFence || o.Origin != attachment.Origin{} ||
+			(o.Kind == attachment.NoteHeartbeat && o.Target != ""))
 }
 
 // origin uses four fields, starting with the given one.

@@ -9,10 +9,21 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-var someHeartbeat = attachment.Heartbeat{Time: 1 << 41, Age: 6000, Unavailable: true, Voters: []attachment.Voter{{Node: "a", Stored: 4}}}
+var someHeartbeat = attachment.Heartbeat{
+	Time:        1 << 41,
+	Age:         6000,
+	Unavailable: true,
+	Voters:      []attachment.Voter{{Node: "a", Stored: 4}},
+}
 
 func someNote() *attachment.Note {
-	return &attachment.Note{Kind: attachment.NoteBegin, Mark: "m", Target: "localhost:5432/ids", Margin: 1000, Heartbeat: someHeartbeat}
+	return &attachment.Note{
+		Kind:      attachment.NoteBegin,
+		Mark:      "m",
+		Target:    "localhost:5432/ids",
+		Margin:    1000,
+		Heartbeat: someHeartbeat,
+	}
 }
 
 func archiveCluster() *Cluster {
@@ -34,7 +45,10 @@ func archiveCluster() *Cluster {
 		Heartbeat:      someHeartbeat,
 		Clock:          attachment.Clock{Earliest: 11, Next: 12, NextIndex: 8},
 		Debts: map[engine.SequenceID]attachment.Debts{
-			{Database: 5, Sequence: 20020}:     {Older: attachment.Debt{Index: 6, First: -1, Count: 33}, Newer: attachment.Debt{Index: 9, First: -34, Count: 66}},
+			{Database: 5, Sequence: 20020}: {
+				Older: attachment.Debt{Index: 6, First: -1, Count: 33},
+				Newer: attachment.Debt{Index: 9, First: -34, Count: 66},
+			},
 			{Database: 20021, Sequence: 20020}: {Older: attachment.Debt{Index: 9, First: 1, Count: 1}},
 		},
 	}
@@ -56,7 +70,9 @@ func originCluster() *Cluster {
 		List: []engine.Redefinition{{
 			Index: 6,
 			Subjects: []engine.Subject{
-				{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"}, {Database: 5, Class: engine.ClassRelation, OID: 20020}},
+				{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"},
+				{Database: 5, Class: engine.ClassRelation, OID: 20020},
+			},
 		}},
 	}
 	return c

@@ -127,7 +127,8 @@ func TestEveryObjectIsEncoded(t *testing.T) {
 
 		for _, d := range file.Decls {
 			fn, ok := d.(*ast.FuncDecl)
-			if !ok || fn.Recv == nil || fn.Name.Name != "at" || fn.Type.Results == nil || types.ExprString(fn.Type.Results.List[0].Type) != "Object" {
+			if !ok || fn.Recv == nil || fn.Name.Name != "at" || fn.Type.Results == nil ||
+				types.ExprString(fn.Type.Results.List[0].Type) != "Object" {
 				continue
 			}
 			found++
@@ -143,7 +144,16 @@ func TestEveryObjectIsEncoded(t *testing.T) {
 }
 
 func someDatabase() *engine.DatabaseInfo {
-	return &engine.DatabaseInfo{OID: 16399, Name: "d", Owner: 16385, ACL: acl.ACL{}, AllowConnections: true, ConnectionLimit: -1, IsTemplate: true, Version: 12}
+	return &engine.DatabaseInfo{
+		OID:              16399,
+		Name:             "d",
+		Owner:            16385,
+		ACL:              acl.ACL{},
+		AllowConnections: true,
+		ConnectionLimit:  -1,
+		IsTemplate:       true,
+		Version:          12,
+	}
 }
 
 // everyObject returns one object of each kind except sequences, with every field set.
@@ -151,31 +161,43 @@ func everyObject() []engine.Write {
 	some := acl.ACL{{Grantee: 16385, Grantor: 10, Granted: acl.Usage | acl.Create, Option: acl.Create}}
 	var writes []engine.Write
 	for _, o := range []engine.Object{
-		&engine.Role{OID: 16385, Name: "r", Superuser: true, Inherit: true, CreateRole: true, CreateDB: true, CanLogin: true, Replication: true,
-			BypassRLS: true, ConnectionLimit: -1, Password: "SCRAM-SHA-256$…", ValidUntil: engine.MinusInfinity, Version: 3},
+		&engine.Role{OID: 16385, Name: "r", Superuser: true, Inherit: true, CreateRole: true,
+			CreateDB: true, CanLogin: true, Replication: true,
+			BypassRLS: true, ConnectionLimit: -1, Password: "SCRAM-SHA-256$…",
+			ValidUntil: engine.MinusInfinity, Version: 3},
 		&engine.Membership{Role: 3373, Member: 16385, Grantor: 10, Admin: true, Version: 4},
-		&engine.Setting{Database: 16399, Role: 16385, Config: []engine.Parameter{{Name: "search_path", Value: "a, b"}, {Name: "x.y", Value: ""}}, Version: 5},
+		&engine.Setting{Database: 16399, Role: 16385,
+			Config: []engine.Parameter{{Name: "search_path", Value: "a, b"}, {Name: "x.y", Value: ""}}, Version: 5},
 		someDatabase(),
 		&engine.Schema{OID: 16390, Name: "n", Owner: 16385, ACL: some, Version: 4},
 		&engine.DefaultACL{OID: 16391, Role: 16385, Schema: 16390, Kind: 'S', ACL: some, Version: 6},
-		&engine.Table{OID: 16386, Schema: 16390, Name: "t", Owner: 16385, Persistence: engine.Permanent, ACL: some, Version: 7,
+		&engine.Table{OID: 16386, Schema: 16390, Name: "t", Owner: 16385,
+			Persistence: engine.Permanent, ACL: some, Version: 7,
 			Columns: []engine.Column{
 				{Name: "id", Type: 20, Typmod: -1, NotNull: true, Identity: 'a', ACL: some},
 				{Name: "a", Type: 1015, Typmod: 14, Dims: 2, Collation: 950,
-					Default: &engine.Default{OID: 16387, Pieces: []string{"f(", "", ""}, Sequences: []engine.OID{16384, 16384}}},
+					Default: &engine.Default{OID: 16387, Pieces: []string{"f(", "", ""},
+						Sequences: []engine.OID{16384, 16384}}},
 				{Name: "........pg.dropped.3........", Typmod: -1, Dropped: true},
 			},
 			Constraints: []engine.Constraint{
-				{OID: 16392, Name: "t_pkey", Kind: engine.ConstraintPrimary, Columns: []int16{1}, Index: 16393, Deferrable: true, Deferred: true},
-				{OID: 16394, Name: "t_fk", Kind: engine.ConstraintForeign, Columns: []int16{1, 0}, Index: 16393, References: 16386,
+				{OID: 16392, Name: "t_pkey", Kind: engine.ConstraintPrimary, Columns: []int16{1},
+					Index: 16393, Deferrable: true, Deferred: true},
+				{OID: 16394, Name: "t_fk", Kind: engine.ConstraintForeign, Columns: []int16{1, 0},
+					Index: 16393, References: 16386,
 					ReferencedColumns: []int16{1, -1}, OnUpdate: 'a', OnDelete: 'c', Match: 's', NotValid: true},
 				{OID: 16395, Name: "t_check", Kind: engine.ConstraintCheck, Check: "(a > 0)", NoInherit: true},
 			}},
-		&engine.Index{OID: 16393, Schema: 16390, Name: "t_pkey", Table: 16386, Unique: true, Primary: true, NullsNotDistinct: true, Method: "btree",
-			Columns: []engine.IndexColumn{{Number: 1, Desc: true, NullsFirst: true}, {Expression: "lower(a)", Collation: "C", OpClass: "text_ops"}},
+		&engine.Index{OID: 16393, Schema: 16390, Name: "t_pkey", Table: 16386, Unique: true,
+			Primary: true, NullsNotDistinct: true, Method: "btree",
+			Columns: []engine.IndexColumn{
+				{Number: 1, Desc: true, NullsFirst: true},
+				{Expression: "lower(a)", Collation: "C", OpClass: "text_ops"},
+			},
 			Include: []int16{2}, Predicate: "(id > 0)", Version: 7},
 		&engine.Comment{Class: engine.ClassRelation, OID: 16386, Column: 1, Text: "t", Version: 8},
-		&engine.SecurityLabel{Class: engine.ClassDatabase, OID: 16399, Column: 2, Provider: "p", Label: "l", Version: 9},
+		&engine.SecurityLabel{Class: engine.ClassDatabase, OID: 16399, Column: 2,
+			Provider: "p", Label: "l", Version: 9},
 	} {
 		writes = append(writes, &engine.Put{Object: o, Expect: 2})
 	}
@@ -187,17 +209,39 @@ func everyObject() []engine.Write {
 func everyType() []engine.Write {
 	var writes []engine.Write
 	for _, o := range []engine.Object{
-		&engine.Type{OID: engine.EnumTypes + 16400, Schema: 16390, Name: "mood", Owner: 16385, ACL: acl.ACL{}, Version: 8,
-			Labels: []engine.Label{{OID: 16401, Sort: 1, Name: "sad"}, {OID: 16403, Sort: 1.5, Name: "ok"}, {OID: 16402, Sort: 2, Name: ""}}},
+		&engine.Type{OID: engine.EnumTypes + 16400, Schema: 16390, Name: "mood",
+			Owner: 16385, ACL: acl.ACL{}, Version: 8,
+			Labels: []engine.Label{
+				{OID: 16401, Sort: 1, Name: "sad"},
+				{OID: 16403, Sort: 1.5, Name: "ok"},
+				{OID: 16402, Sort: 2, Name: ""},
+			}},
 		&engine.Type{OID: engine.DomainTypes + 16404, Schema: 16390, Name: "dom", Owner: 16385, Version: 8,
-			Domain: &engine.Domain{Type: 1043, Typmod: 14, Dims: 1, Collation: 950, NotNull: true, Default: "'a'", Checks: []engine.Constraint{
-				{OID: 16405, Name: "dom_check", Kind: engine.ConstraintCheck, Check: "(VALUE <> '')"}}}},
+			Domain: &engine.Domain{
+				Type:      1043,
+				Typmod:    14,
+				Dims:      1,
+				Collation: 950,
+				NotNull:   true,
+				Default:   "'a'",
+				Checks: []engine.Constraint{
+					{OID: 16405, Name: "dom_check", Kind: engine.ConstraintCheck, Check: "(VALUE <> '')"}},
+			}},
 		&engine.Type{OID: engine.DomainTypes + 16406, Schema: 16390, Name: "over", Owner: 16385, Version: 8,
 			Domain: &engine.Domain{Type: 1043, Typmod: 14, Over: engine.DomainTypes + 16404}},
-		&engine.Table{OID: 16407, Schema: 16390, Name: "typed", Owner: 16385, Persistence: engine.Permanent, Version: 9, Columns: []engine.Column{
-			{Name: "a", Type: 1043, Typmod: 14, Domain: engine.DomainTypes + 16406},
-			{Name: "b", Type: 25, Typmod: -1, Generated: true, From: []int16{1}, Default: &engine.Default{OID: 16408, Pieces: []string{"a"}}},
-		}},
+		&engine.Table{
+			OID:         16407,
+			Schema:      16390,
+			Name:        "typed",
+			Owner:       16385,
+			Persistence: engine.Permanent,
+			Version:     9,
+			Columns: []engine.Column{
+				{Name: "a", Type: 1043, Typmod: 14, Domain: engine.DomainTypes + 16406},
+				{Name: "b", Type: 25, Typmod: -1, Generated: true, From: []int16{1},
+					Default: &engine.Default{OID: 16408, Pieces: []string{"a"}}},
+			},
+		},
 	} {
 		writes = append(writes, &engine.Put{Object: o, Expect: 2})
 	}
@@ -216,9 +260,17 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 		Persistence: engine.Temporary,
 		Order:       engine.OrderNode,
 		Version:     5,
-		Params:      sequence.Params{Type: sequence.SmallInt, Start: 2, Increment: 3, Min: 1, Max: 99, Cache: 4, Cycle: true},
-		ACL:         acl.ACL{},
-		OwnedBy:     engine.OwnedBy{Table: 16386, Column: 1, Identity: true},
+		Params: sequence.Params{
+			Type:      sequence.SmallInt,
+			Start:     2,
+			Increment: 3,
+			Min:       1,
+			Max:       99,
+			Cache:     4,
+			Cycle:     true,
+		},
+		ACL:     acl.ACL{},
+		OwnedBy: engine.OwnedBy{Table: 16386, Column: 1, Identity: true},
 	}
 
 	pos := engine.Position{State: sequence.State{LastValue: 5, LogCount: 6, IsCalled: true}, Epoch: 7, Serial: 8}
@@ -248,7 +300,9 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // only for logging; command results never have a Cause
 	set[reflect.TypeFor[Cluster]()]["rates"] = true        // only in backups: see TestBackupRoundTrip
 
-	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint", "Routine", "InternalQuery", "InternalPosition"} {
+	for _, name := range []string{
+		"Schema", "Table", "Column", "DataType", "Constraint", "Routine", "InternalQuery", "InternalPosition",
+	} {
 		set[reflect.TypeFor[sqlstate.Error]()][name] = true // set only by the session that reports the error
 	}
 
@@ -328,12 +382,21 @@ func someView() engine.Write {
 			Version:     9,
 			Columns:     []engine.Column{{Name: "id", Type: 20, Typmod: -1}},
 			View: &engine.View{
-				Rule:     16410,
-				Query:    "SELECT id FROM t",
-				Escapes:  true,
-				Options:  []engine.Parameter{{Name: "check_option", Value: "local"}},
-				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: 16386, Value: "n", Columns: []string{"id", "a", ""}}},
-				Uses:     []engine.Use{{Ref: engine.TableRef(16386, 1), Type: 20}, {Ref: engine.ConstraintRef(16386, 16392)}},
+				Rule:    16410,
+				Query:   "SELECT id FROM t",
+				Escapes: true,
+				Options: []engine.Parameter{{Name: "check_option", Value: "local"}},
+				Bindings: []engine.Binding{{
+					Kind:    engine.BindRelation,
+					Written: "t",
+					OID:     16386,
+					Value:   "n",
+					Columns: []string{"id", "a", ""},
+				}},
+				Uses: []engine.Use{
+					{Ref: engine.TableRef(16386, 1), Type: 20},
+					{Ref: engine.ConstraintRef(16386, 16392)},
+				},
 			},
 		},
 	}

@@ -51,7 +51,10 @@ func (w *recordWriter) bareCatalog(catalog *engine.Catalog) {
 	})
 
 	w.record(tagDatabase, func(c *coder) { c.database(&postgres) })
-	for _, s := range []engine.Schema{{OID: engine.PgCatalogNamespace, Name: "pg_catalog"}, {OID: engine.PublicNamespace, Name: "public"}} {
+	for _, s := range []engine.Schema{
+		{OID: engine.PgCatalogNamespace, Name: "pg_catalog"},
+		{OID: engine.PublicNamespace, Name: "public"},
+	} {
 		s.Owner = engine.BootstrapSuperuser
 		w.record(tagSchema, func(c *coder) { c.bareSchema(&postgres.OID, &s) })
 	}
@@ -62,7 +65,8 @@ func (w *recordWriter) bareCatalog(catalog *engine.Catalog) {
 
 	for db := range catalog.Databases {
 		for seq := range db.Sequences {
-			if db.OID != engine.PostgresDatabase || formatOfWrite(&engine.PutSequence{Sequence: *seq}) > engine.SequencesFormat {
+			if db.OID != engine.PostgresDatabase ||
+				formatOfWrite(&engine.PutSequence{Sequence: *seq}) > engine.SequencesFormat {
 				w.fail(errNotBare)
 			}
 			w.record(tagSequence, func(c *coder) { c.bareSequence(&db.OID, seq) })

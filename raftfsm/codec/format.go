@@ -270,7 +270,9 @@ func hasOptions(o engine.Object) bool {
 	case *engine.Table:
 		return len(o.DisabledTriggers) > 0 || grantsMaintain(o.ACL) ||
 			slices.ContainsFunc(o.Columns, func(c engine.Column) bool { return c.Virtual || c.NotNullName != "" }) ||
-			slices.ContainsFunc(o.Constraints, func(c engine.Constraint) bool { return c.NotEnforced || len(c.DeleteColumns) > 0 })
+			slices.ContainsFunc(o.Constraints, func(c engine.Constraint) bool {
+				return c.NotEnforced || len(c.DeleteColumns) > 0
+			})
 	}
 
 	return false

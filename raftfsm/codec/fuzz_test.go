@@ -26,7 +26,8 @@ func FuzzDecodeEntry(f *testing.F) {
 		binary.LittleEndian.PutUint32(mended[len(content):], crc32.Checksum(content, castagnoli))
 
 		e, err := DecodeEntry(mended)
-		if err != nil || (e.Command == nil && e.Member == nil && e.Lease == nil && e.OfflineConfirmed == nil && e.Archive == nil) {
+		if err != nil ||
+			(e.Command == nil && e.Member == nil && e.Lease == nil && e.OfflineConfirmed == nil && e.Archive == nil) {
 			return
 		}
 

@@ -36,7 +36,8 @@ func estimateKeyCalls(calls []engine.KeyCall) int {
 	size := perEntry
 	for i := range calls {
 		call := &calls[i]
-		size += perCall + protowire.SizeVarint(uint64(call.ID.Database)) + protowire.SizeVarint(uint64(call.ID.Sequence))
+		size += perCall + protowire.SizeVarint(uint64(call.ID.Database)) +
+			protowire.SizeVarint(uint64(call.ID.Sequence))
 		if call.Idempotent {
 			size += 2*perText + len(call.Request) // The flag is as large as an empty text.
 		}

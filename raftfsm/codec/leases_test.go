@@ -14,7 +14,11 @@ import (
 func (w *world) changeLease(rng *rand.Rand, database engine.OID) {
 	w.t.Helper()
 	tx := engine.Begin(w.store.Catalog(), database, nil)
-	id := &engine.WorkerID{Pool: "p", Number: rng.Int64N(8), Holder: engine.Holder{Role: strings.Repeat("r", rng.IntN(60))}}
+	id := &engine.WorkerID{
+		Pool:   "p",
+		Number: rng.Int64N(8),
+		Holder: engine.Holder{Role: strings.Repeat("r", rng.IntN(60))},
+	}
 	label := id.Object()
 
 	_, label.Version = tx.Database().WorkerID(id.Pool, id.Number)
@@ -66,7 +70,8 @@ func TestLeasesCountInEveryCopy(t *testing.T) {
 		restarted := restored(t, write(t, Header{}, w.store, newest))
 		for d := range restarted.Catalog().Databases {
 			if before, _ := w.store.Catalog().DatabaseByOID(d.OID); d.LeaseBytes() != before.LeaseBytes() {
-				t.Fatalf("step %d: the leases of %s have %d bytes after a restart, want %d", step, d.Name, d.LeaseBytes(), before.LeaseBytes())
+				t.Fatalf("step %d: the leases of %s have %d bytes after a restart, want %d",
+					step, d.Name, d.LeaseBytes(), before.LeaseBytes())
 			}
 		}
 	}

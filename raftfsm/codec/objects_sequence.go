@@ -41,7 +41,8 @@ func checkParams(p *sequence.Params) error {
 	case p.Increment == 0 || p.Cache < 1:
 		return fmt.Errorf("sequence has an invalid increment (%d) or cache size (%d)", p.Increment, p.Cache)
 	case p.Min >= p.Max || p.Start < p.Min || p.Start > p.Max || p.Min < p.Type.Min() || p.Max > p.Type.Max():
-		return fmt.Errorf("sequence has invalid bounds or an invalid start value: MINVALUE %d, MAXVALUE %d, START %d, type %s", p.Min, p.Max, p.Start, p.Type)
+		return fmt.Errorf("sequence has invalid bounds or an invalid start value: MINVALUE %d, MAXVALUE %d, START %d, type %s",
+			p.Min, p.Max, p.Start, p.Type)
 	}
 
 	return nil
@@ -114,7 +115,8 @@ func checkLabelOptions(o *engine.LabelOptions, secret int) error {
 	case !o.Values.Valid():
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"values\" option", o.Values)
 	case o.Shift > 32 || secret != wantSecret:
-		return fmt.Errorf("sequence has an invalid value for the \"shift\" option (%d) or the \"secret\" option (%d bytes)", o.Shift, secret)
+		return fmt.Errorf("sequence has an invalid value for the \"shift\" option (%d) or the \"secret\" option (%d bytes)",
+			o.Shift, secret)
 	case o.Offline != 0 && (o.Offline < engine.MinOffline || o.Offline > engine.MaxOffline):
 		return fmt.Errorf("sequence has an invalid value (%d seconds) for the \"offline\" option", o.Offline)
 	}

@@ -22,7 +22,14 @@ func manySequences(n int) Entry {
 			Owner:       10,
 			Name:        fmt.Sprintf("orders_%d_id_seq", i),
 			Persistence: engine.Permanent,
-			Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1<<63 - 1, Cache: 1},
+			Params: sequence.Params{
+				Type:      sequence.BigInt,
+				Start:     1,
+				Increment: 1,
+				Min:       1,
+				Max:       1<<63 - 1,
+				Cache:     1,
+			},
 		}})
 	}
 	return Entry{Term: 3, Command: c}

@@ -45,7 +45,10 @@ func (w *world) apply(c engine.Command) {
 func (w *world) branch(template engine.OID) engine.OID {
 	w.t.Helper()
 	oid := w.next()
-	w.apply(&engine.CreateDatabase{Template: template, Database: engine.DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: engine.BootstrapSuperuser}})
+	w.apply(&engine.CreateDatabase{
+		Template: template,
+		Database: engine.DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: engine.BootstrapSuperuser},
+	})
 	return oid
 }
 
@@ -97,7 +100,10 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 	var err error
 	switch rng.IntN(9) {
 	case 0, 1:
-		w.apply(&engine.SetVal{ID: engine.SequenceID{Database: database, Sequence: seq.OID}, State: sequence.State{LastValue: 1 + rng.Int64N(99), IsCalled: true}})
+		w.apply(&engine.SetVal{
+			ID:    engine.SequenceID{Database: database, Sequence: seq.OID},
+			State: sequence.State{LastValue: 1 + rng.Int64N(99), IsCalled: true},
+		})
 		return
 	case 2:
 		next := *seq
@@ -239,7 +245,10 @@ func TestBranchesStoreOnlyDifferences(t *testing.T) {
 	draw := func(w *world, d engine.OID) {
 		db, _ := w.store.Catalog().DatabaseByOID(d)
 		for s := range db.Sequences {
-			w.apply(&engine.SetVal{ID: engine.SequenceID{Database: d, Sequence: s.OID}, State: sequence.State{LastValue: 7}})
+			w.apply(&engine.SetVal{
+				ID:    engine.SequenceID{Database: d, Sequence: s.OID},
+				State: sequence.State{LastValue: 7},
+			})
 			return
 		}
 	}
@@ -303,22 +312,36 @@ func TestBranchesStoreOnlyDifferences(t *testing.T) {
 }
 
 func TestInvalidParts(t *testing.T) {
-	run := engine.NewPart{Kind: engine.PositionParts, First: 64, Occupied: 1, Fresh: 1, Positions: make([]engine.Position, 1)}
+	run := engine.NewPart{
+		Kind:      engine.PositionParts,
+		First:     64,
+		Occupied:  1,
+		Fresh:     1,
+		Positions: make([]engine.Position, 1),
+	}
 	other := run
 	other.First = 128
 
 	for name, parts := range map[string][]engine.NewPart{
-		"nothing there":           {{Kind: engine.PositionParts, First: 64}},
-		"an unknown kind":         {{Kind: engine.PartKinds, Occupied: 1, Fresh: 1}},
-		"not where a run begins":  {{Kind: run.Kind, First: 65, Occupied: 1, Fresh: 1, Positions: run.Positions}},
-		"an entry too many":       {{Kind: run.Kind, First: 64, Occupied: 1, Fresh: 1, Positions: make([]engine.Position, 2)}},
-		"an entry too few":        {{Kind: run.Kind, First: 64, Occupied: 3, Fresh: 3, Positions: run.Positions}},
-		"a level too high":        {run, other, {Kind: run.Kind, Level: 6, Occupied: 6, Fresh: 6, Children: []int{1, 2}}},
-		"itself as a child":       {run, {Kind: run.Kind, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 2}}},
-		"itself as the base":      {{Kind: run.Kind, First: 64, Occupied: 1, Base: 1}},
-		"one child twice":         {run, {Kind: run.Kind, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 1}}},
-		"one child":               {run, {Kind: run.Kind, Level: 1, Occupied: 2, Fresh: 2, Children: []int{1}}},
-		"a child of another kind": {run, {Kind: engine.SequenceParts, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 1}}},
+		"nothing there":          {{Kind: engine.PositionParts, First: 64}},
+		"an unknown kind":        {{Kind: engine.PartKinds, Occupied: 1, Fresh: 1}},
+		"not where a run begins": {{Kind: run.Kind, First: 65, Occupied: 1, Fresh: 1, Positions: run.Positions}},
+		"an entry too many": {{Kind: run.Kind, First: 64, Occupied: 1, Fresh: 1,
+			Positions: make([]engine.Position, 2)}},
+		"an entry too few": {{Kind: run.Kind, First: 64, Occupied: 3, Fresh: 3, Positions: run.Positions}},
+		"a level too high": {
+			run,
+			other,
+			{Kind: run.Kind, Level: 6, Occupied: 6, Fresh: 6, Children: []int{1, 2}},
+		},
+		"itself as a child":  {run, {Kind: run.Kind, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 2}}},
+		"itself as the base": {{Kind: run.Kind, First: 64, Occupied: 1, Base: 1}},
+		"one child twice":    {run, {Kind: run.Kind, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 1}}},
+		"one child":          {run, {Kind: run.Kind, Level: 1, Occupied: 2, Fresh: 2, Children: []int{1}}},
+		"a child of another kind": {
+			run,
+			{Kind: engine.SequenceParts, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 1}},
+		},
 		"a base of another range": {run, {Kind: run.Kind, First: 128, Occupied: 1, Base: 1}},
 		"a base that has less":    {run, {Kind: run.Kind, First: 64, Occupied: 3, Fresh: 0, Base: 1}},
 		"an object elsewhere": {{Kind: engine.SchemaParts, First: 64, Occupied: 1, Fresh: 1,

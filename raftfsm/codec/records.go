@@ -70,7 +70,8 @@ func (l *loader) read(in io.Reader) error {
 // order lists the record tags in the order in which they must appear. The tags for roles, databases, schemas and
 // sequences are used only in snapshot version 2.
 var order = []byte{tagHeader, tagRole, tagDatabase, tagSchema, tagSequence, tagShared, tagObject,
-	tagPosition, tagRoots, tagKeySets, tagSuspension, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagOffline, tagArchive, tagChunk}
+	tagPosition, tagRoots, tagKeySets, tagSuspension, tagLease, tagMember, tagGateway,
+	tagOutcome, tagFormat, tagOffline, tagArchive, tagChunk}
 
 func (l *loader) record(tag byte, body []byte) error {
 	rank := slices.Index(order, tag)

@@ -28,8 +28,18 @@ func sequences(t testing.TB, n int) *engine.Store {
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
 	for i := range n {
 		oid := engine.OID(first + i)
-		must(r.In(database, &engine.Sequence{OID: oid, Schema: schema, Name: fmt.Sprint("s", i), Persistence: engine.Permanent, Params: p}))
-		must(r.Position(engine.SequenceID{Database: database, Sequence: oid}, engine.Position{State: sequence.State{LastValue: 1}, Epoch: 1, Serial: 2}))
+		must(r.In(database, &engine.Sequence{
+			OID:         oid,
+			Schema:      schema,
+			Name:        fmt.Sprint("s", i),
+			Persistence: engine.Permanent,
+			Params:      p,
+		}))
+		must(r.Position(engine.SequenceID{Database: database, Sequence: oid}, engine.Position{
+			State:  sequence.State{LastValue: 1},
+			Epoch:  1,
+			Serial: 2,
+		}))
 	}
 
 	s, err := r.Store()
@@ -69,7 +79,10 @@ func TestPipelineNamesTheFirstBadRecord(t *testing.T) {
 		var f pipeline
 		told := false
 		for f.record = range uint64(n) {
-			x := decoded{database: 1, object: &engine.Schema{OID: engine.OID(10 + f.record), Name: fmt.Sprint(f.record)}}
+			x := decoded{
+				database: 1,
+				object:   &engine.Schema{OID: engine.OID(10 + f.record), Name: fmt.Sprint(f.record)},
+			}
 			if f.record >= bad {
 				x = decoded{id: engine.SequenceID{Database: 1, Sequence: 5}}
 			}

@@ -99,7 +99,12 @@ func voters(ids string) (list []raft.Server) {
 }
 
 func members(index, term uint64, ids string) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: voters(ids)})}
+	return &raft.Log{
+		Index: index,
+		Term:  term,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(raft.Configuration{Servers: voters(ids)}),
+	}
 }
 
 func command(t *testing.T, index, term, format uint64) *raft.Log {
@@ -119,7 +124,14 @@ func sampleLog(t *testing.T, ids string, format uint64) []*raft.Log {
 
 // newFake returns a node in term 2 that has stored a log, and applied the entries with the given indexes.
 func newFake(t *testing.T, id string, log []*raft.Log, applied ...uint64) *fake {
-	f := &fake{t: t, fsm: raftfsm.New("c"), term: 2, log: map[uint64]*raft.Log{}, peers: map[string]*fake{}, stale: map[string]bool{}}
+	f := &fake{
+		t:     t,
+		fsm:   raftfsm.New("c"),
+		term:  2,
+		log:   map[uint64]*raft.Log{},
+		peers: map[string]*fake{},
+		stale: map[string]bool{},
+	}
 	f.restart(id)
 	f.store(log...)
 	f.apply(applied...)
@@ -168,7 +180,13 @@ func (f *fake) apply(indexes ...uint64) {
 
 // compact replaces the log with a snapshot that ends at the given entry.
 func (f *fake) compact(at EntryID) {
-	f.snapshot = raft.SnapshotMeta{ID: "s", Index: at.Index, Term: at.Term, Configuration: raft.Configuration{Servers: f.used}, ConfigurationIndex: 1}
+	f.snapshot = raft.SnapshotMeta{
+		ID:                 "s",
+		Index:              at.Index,
+		Term:               at.Term,
+		Configuration:      raft.Configuration{Servers: f.used},
+		ConfigurationIndex: 1,
+	}
 	clear(f.log)
 	f.last = 0
 	f.handled = EntryID{}
@@ -198,7 +216,13 @@ func (f *fake) request(at EntryID, confirmed bool) peer.CompareRequest {
 	if !ok {
 		f.t.Fatal("the leader has no fingerprint")
 	}
-	return peer.CompareRequest{Leader: f.config.Node, Term: at.Term, Index: at.Index, Fingerprint: own, Confirmed: confirmed}
+	return peer.CompareRequest{
+		Leader:      f.config.Node,
+		Term:        at.Term,
+		Index:       at.Index,
+		Fingerprint: own,
+		Confirmed:   confirmed,
+	}
 }
 
 // TestFingerprintIsExactOrMissing asks followers in every state that they can pass through, and some that have gone wrong.
@@ -216,13 +240,15 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 		{"replaying", same, 6, []uint64{1, 2}, nil},
 		{"replaying, before the format", missing, 6, nil, nil},
 		{"lagging", missing, 5, []uint64{1, 2, 3}, nil},
-		{"with uncommitted entries of the last leader", missing, 4, []uint64{1, 2, 3}, func(f *fake) { f.store(stale...) }},
+		{"with uncommitted entries of the last leader", missing, 4, []uint64{1, 2, 3},
+			func(f *fake) { f.store(stale...) }},
 		{"ahead", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) {
 			f.store(command(t, 7, 2, 1))
 			f.apply(7)
 		}},
 		{"in a later term", missing, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.term++ }},
-		{"from a snapshot that ends with the barrier", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.compact(barrier) }},
+		{"from a snapshot that ends with the barrier", same, 6, []uint64{1, 2, 3, 4},
+			func(f *fake) { f.compact(barrier) }},
 		{"from a snapshot that ends before the barrier", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) {
 			f.compact(EntryID{5, 2})
 			f.store(log[5])
@@ -233,8 +259,10 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 			f.compact(EntryID{7, 2})
 		}},
 		{"with a damaged entry", missing, 6, []uint64{1, 2}, func(f *fake) { delete(f.log, 4) }},
-		{"during a later promotion", missing, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.store(members(7, 2, "ABCD")) }},
-		{"before Raft uses the stored members", missing, 6, []uint64{1, 2}, func(f *fake) { f.used, f.handled = voters("AB"), EntryID{4, 1} }},
+		{"during a later promotion", missing, 6, []uint64{1, 2, 3, 4},
+			func(f *fake) { f.store(members(7, 2, "ABCD")) }},
+		{"before Raft uses the stored members", missing, 6, []uint64{1, 2},
+			func(f *fake) { f.used, f.handled = voters("AB"), EntryID{4, 1} }},
 		{"that has skipped an entry", other, 6, []uint64{1, 2, 4}, nil},
 		{"that has applied an uncommitted entry", other, 4, []uint64{1, 2, 3, 4}, func(f *fake) {
 			f.store(stale[0])
@@ -259,8 +287,10 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 		}
 
 		alarm := x.want == other
-		if got != x.want || f.Differs("B") != alarm || (f.reports != nil) != alarm || ((f.MayCampaign() != nil) != alarm && x.want != missing) {
-			t.Errorf("a follower %s: the fingerprint is %s, want %s; health %+v, reports %q", x.name, got, x.want, f.Health(), f.reports)
+		if got != x.want || f.Differs("B") != alarm || (f.reports != nil) != alarm ||
+			((f.MayCampaign() != nil) != alarm && x.want != missing) {
+			t.Errorf("a follower %s: the fingerprint is %s, want %s; health %+v, reports %q",
+				x.name, got, x.want, f.Health(), f.reports)
 		}
 	}
 }
@@ -274,7 +304,8 @@ func TestConfirm(t *testing.T) {
 		{"all agree", "ABC", "", confirmed, nil},
 		{"the only voter", "A", "", confirmed, nil},
 		{"a voter is down", "ABC", "", confirmed, func(n []*fake) { delete(n[0].peers, "C") }},
-		{"the connections are dead", "ABC", "", confirmed, func(n []*fake) { n[0].stale["B"], n[0].stale["C"] = true, true }},
+		{"the connections are dead", "ABC", "", confirmed,
+			func(n []*fake) { n[0].stale["B"], n[0].stale["C"] = true, true }},
 		{"a voter is wrong", "ABC", "B", confirmed, nil},
 		{"the leader is wrong", "ABC", "A", outvoted, nil},
 		{"the leader has skipped its last command", "ABC", "", outvoted, func(n []*fake) {
@@ -292,15 +323,19 @@ func TestConfirm(t *testing.T) {
 		{"the leader of four is wrong", "ABCD", "A", outvoted, nil},
 		{"two of five are wrong", "ABCDE", "AB", outvoted, nil},
 		{"the others disagree among themselves", "ABC", "B", undecided, func(n []*fake) { n[2].apply(4) }},
-		{"one node answers for two", "ABCDE", "", undecided, func(n []*fake) { n[0].peers = map[string]*fake{"B": n[1], "C": n[1]} }},
-		{"the leader has other members", "ABC", "", outvoted, func(n []*fake) { n[0].used = append(voters("ABC"), raft.Server{ID: "D", Suffrage: raft.Nonvoter}) }},
-		{"the leader takes itself for the only voter", "ABC", "", undecided, func(n []*fake) { n[0].used = voters("A") }},
+		{"one node answers for two", "ABCDE", "", undecided,
+			func(n []*fake) { n[0].peers = map[string]*fake{"B": n[1], "C": n[1]} }},
+		{"the leader has other members", "ABC", "", outvoted,
+			func(n []*fake) { n[0].used = append(voters("ABC"), raft.Server{ID: "D", Suffrage: raft.Nonvoter}) }},
+		{"the leader takes itself for the only voter", "ABC", "", undecided,
+			func(n []*fake) { n[0].used = voters("A") }},
 		{"the leader has stored that it is the only voter", "ABC", "", undecided, func(n []*fake) {
 			n[0].used = voters("A")
 			n[0].compact(barrier)
 			n[0].Answer(t.Context(), n[1].request(barrier, true))
 		}},
-		{"the voter that agrees is known to differ", "ABC", "AB", undecided, func(n []*fake) { n[1].Answer(t.Context(), n[2].request(barrier, true)) }},
+		{"the voter that agrees is known to differ", "ABC", "AB", undecided,
+			func(n []*fake) { n[1].Answer(t.Context(), n[2].request(barrier, true)) }},
 		{"the voters that disagree are known to differ", "ABC", "BC", undecided, func(n []*fake) {
 			n[1].Answer(t.Context(), n[0].request(barrier, true))
 			n[2].Answer(t.Context(), n[0].request(barrier, true))
@@ -341,7 +376,8 @@ func TestAgrees(t *testing.T) {
 		{"has the same data", "", true, nil},
 		{"has other data", "B", false, nil},
 		{"does not answer", "", false, func(n []*fake) { delete(n[0].peers, "B") }},
-		{"lacks the entry", "", false, func(n []*fake) { n[0].peers["B"] = newFake(t, "B", sampleLog(t, "ABC", engine.ChecksFormat)[:4], 1, 2) }},
+		{"lacks the entry", "", false,
+			func(n []*fake) { n[0].peers["B"] = newFake(t, "B", sampleLog(t, "ABC", engine.ChecksFormat)[:4], 1, 2) }},
 		{"is not the node at its address", "", false, func(n []*fake) { n[0].peers["B"] = n[2] }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -468,7 +504,8 @@ func TestSnapshotPermit(t *testing.T) {
 		{"still applying its log", "", 2, false, nil, never},
 		{"without an answer", "", 2, true, func(n []*fake) { delete(n[0].peers, "B") }, election},
 		{"contradicted", "B", 2, true, nil, never},
-		{"contradicted by a node that is known to differ", "B", 2, true, func(n []*fake) { n[1].Answer(t.Context(), n[0].request(barrier, true)) }, election},
+		{"contradicted by a node that is known to differ", "B", 2, true,
+			func(n []*fake) { n[1].Answer(t.Context(), n[0].request(barrier, true)) }, election},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			nodes := newCluster(t, "ABC", x.wrong)

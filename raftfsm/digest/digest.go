@@ -212,7 +212,9 @@ func (c *Checker) poll(ctx context.Context) {
 	}
 
 	own := c.Answer(request)
-	others := c.ask(ctx, request, func(id string) bool { return leads || (own.Sum != "" && !slices.Contains(c.compared, id)) })
+	others := c.ask(ctx, request, func(id string) bool {
+		return leads || (own.Sum != "" && !slices.Contains(c.compared, id))
+	})
 	c.compare(own, others)
 	c.record()
 
@@ -223,7 +225,9 @@ func (c *Checker) poll(ctx context.Context) {
 
 // ask returns the replies of the wanted members, sorted by ID. It omits the members that are down or run an earlier
 // release.
-func (c *Checker) ask(ctx context.Context, request peer.DigestRequest, wanted func(id string) bool) (replies []peer.DigestReply) {
+func (c *Checker) ask(
+	ctx context.Context, request peer.DigestRequest, wanted func(id string) bool,
+) (replies []peer.DigestReply) {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 
@@ -252,7 +256,8 @@ func (c *Checker) ask(ctx context.Context, request peer.DigestRequest, wanted fu
 // compare reports the outcome for each member whose digest has become comparable with this node's.
 func (c *Checker) compare(own peer.DigestReply, others []peer.DigestReply) {
 	for _, r := range others {
-		if r.Build != own.Build || r.Index != own.Index || r.Sum == "" || own.Sum == "" || slices.Contains(c.compared, r.Node) {
+		if r.Build != own.Build || r.Index != own.Index || r.Sum == "" || own.Sum == "" ||
+			slices.Contains(c.compared, r.Node) {
 			continue
 		}
 

@@ -34,7 +34,9 @@ func TestSum(t *testing.T) {
 		}
 		change(store, cluster)
 
-		s, err := Sum(t.Context(), func() (codec.Header, *engine.Store, *codec.Cluster) { return codec.Header{}, store, cluster })
+		s, err := Sum(t.Context(), func() (codec.Header, *engine.Store, *codec.Cluster) {
+			return codec.Header{}, store, cluster
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,9 +49,11 @@ func TestSum(t *testing.T) {
 		differs bool
 		change  func(*engine.Store, *codec.Cluster)
 	}{
-		"positions":           {true, func(s *engine.Store, _ *codec.Cluster) { s.Apply(1000, &engine.SkipAll{Steps: 1}) }},
-		"executed requests":   {true, func(_ *engine.Store, c *codec.Cluster) { c.Gateways[0].Results[0].Counter++ }},
-		"error message":       {false, func(_ *engine.Store, c *codec.Cluster) { c.Gateways[0].Results[0].Result.Err.Message = "new text" }},
+		"positions": {true,
+			func(s *engine.Store, _ *codec.Cluster) { s.Apply(1000, &engine.SkipAll{Steps: 1}) }},
+		"executed requests": {true, func(_ *engine.Store, c *codec.Cluster) { c.Gateways[0].Results[0].Counter++ }},
+		"error message": {false,
+			func(_ *engine.Store, c *codec.Cluster) { c.Gateways[0].Results[0].Result.Err.Message = "new text" }},
 		"largest reservation": {false, func(_ *engine.Store, c *codec.Cluster) { c.Largest++ }},
 		"offline changes":     {false, func(_ *engine.Store, c *codec.Cluster) { c.Offline.Latest++ }},
 		"loaded from a snapshot": {false, func(s *engine.Store, c *codec.Cluster) {

@@ -90,7 +90,8 @@ func TestLeaderWaitsForTheRequestedIndex(t *testing.T) {
 			n.attached.Store(true)
 			index := uint64(100 + 10*n.i)
 			if err := n.backend.AwaitArchived(t.Context(), index); err != nil || c.nodes[0].awaited.Load() != index {
-				t.Errorf("node %d needs entry %d, and the leader has waited for %d: %v", n.i, index, c.nodes[0].awaited.Load(), err)
+				t.Errorf("node %d needs entry %d, and the leader has waited for %d: %v",
+					n.i, index, c.nodes[0].awaited.Load(), err)
 			}
 		}
 	})
@@ -175,7 +176,10 @@ func until(t *testing.T, what string, holds func() bool) {
 }
 
 func put(t *testing.T, b *Backend, o engine.Object) error {
-	_, err := b.Commit(t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: o}}})
+	_, err := b.Commit(t.Context(), 1, &engine.Commit{
+		Database: engine.PostgresDatabase,
+		Writes:   []engine.Write{&engine.Put{Object: o}},
+	})
 	return err
 }
 
@@ -239,7 +243,8 @@ func outage(t *testing.T, store *cutStore) {
 	audited := follower.create(t, "audited", nil)
 	changed.setOffline(t, 3)
 
-	err := errors.Join(put(t, leader.backend, logtest.KeysExtension()), put(t, leader.backend, engine.AuditLabel(audited.id.Sequence)))
+	err := errors.Join(put(t, leader.backend, logtest.KeysExtension()),
+		put(t, leader.backend, engine.AuditLabel(audited.id.Sequence)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -258,7 +263,8 @@ func outage(t *testing.T, store *cutStore) {
 
 	for name, err := range <-first {
 		e := sqlstate.From(err)
-		if !archive.IsUnavailable(err) && (sqlstate.OutcomeOf(err) != sqlstate.Unknown || !strings.Contains(e.Detail, "archive")) {
+		if !archive.IsUnavailable(err) &&
+			(sqlstate.OutcomeOf(err) != sqlstate.Unknown || !strings.Contains(e.Detail, "archive")) {
 			t.Errorf("%s at the start of the outage: %+v", name, e)
 		}
 	}
@@ -294,7 +300,9 @@ func outage(t *testing.T, store *cutStore) {
 	}
 
 	store.cut.Store(false)
-	until(t, "the end of the outage", func() bool { return follower.backend.AwaitArchived(ctx, leader.node.Applied()) == nil })
+	until(t, "the end of the outage", func() bool {
+		return follower.backend.AwaitArchived(ctx, leader.node.Applied()) == nil
+	})
 
 	for name, err := range everyChange(t, members, changed.id) {
 		if err != nil {

@@ -228,7 +228,8 @@ func (b *Backend) commitPages(changes map[engine.OID][]engine.Write) error {
 			continue
 		}
 
-		result, err := b.node.Execute(ctx, codec.Request{}, allocator.Locks{}, &engine.Commit{Database: database, Writes: writes})
+		result, err := b.node.Execute(ctx, codec.Request{}, allocator.Locks{},
+			&engine.Commit{Database: database, Writes: writes})
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,8 @@ func (n storeNode) Catalog() *engine.Catalog { return n.store.Catalog() }
 func auditedStore(t *testing.T, n engine.OID) *engine.Store {
 	s := engine.NewStore()
 	c := &engine.Commit{Database: engine.PostgresDatabase}
-	for oid, owner := quietSequence, engine.PgReadAllStats; oid <= quietSequence+n; oid, owner = oid+1, engine.BootstrapSuperuser {
+	for oid, owner := quietSequence, engine.PgReadAllStats; oid <= quietSequence+n; oid, owner = oid+1,
+		engine.BootstrapSuperuser {
 		page := engine.AppendRecords(oid, nil, []engine.AllocationRecord{{From: int64(oid), Until: int64(oid)}})[0]
 		c.Writes = append(c.Writes, &engine.PutSequence{
 			Position: &sequence.State{LastValue: 1},
@@ -33,7 +34,14 @@ func auditedStore(t *testing.T, n engine.OID) *engine.Store {
 				Name:        fmt.Sprint("s", oid),
 				Owner:       owner,
 				Persistence: engine.Permanent,
-				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1},
+				Params: sequence.Params{
+					Type:      sequence.BigInt,
+					Start:     1,
+					Increment: 1,
+					Min:       1,
+					Max:       1 << 62,
+					Cache:     1,
+				},
 			},
 		}, &engine.Put{Object: page})
 	}
@@ -81,7 +89,10 @@ func TestBufferOfAllSequencesIsBounded(t *testing.T) {
 	for seq := quietSequence; seq <= quietSequence+sequences; seq++ {
 		for i := range int64(1000) {
 			b.addRecord(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: seq},
-				engine.AllocationRecord{Block: sequence.Block{First: 2 * i, Last: 2 * i, Increment: 1}, Taker: engine.Taker{PID: 7}})
+				engine.AllocationRecord{
+					Block: sequence.Block{First: 2 * i, Last: 2 * i, Increment: 1},
+					Taker: engine.Taker{PID: 7},
+				})
 		}
 	}
 

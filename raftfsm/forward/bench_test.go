@@ -14,7 +14,9 @@ import (
 func BenchmarkNext(b *testing.B) {
 	for _, where := range []string{"leader", "follower"} {
 		for _, sessions := range []int{1, 64} {
-			b.Run(fmt.Sprintf("%s/sessions=%d", where, sessions), func(b *testing.B) { benchmarkNext(b, where == "leader", sessions) })
+			b.Run(fmt.Sprintf("%s/sessions=%d", where, sessions), func(b *testing.B) {
+				benchmarkNext(b, where == "leader", sessions)
+			})
 		}
 	}
 }

@@ -60,7 +60,8 @@ func TestCloseWaitsForBackgroundRequests(t *testing.T) {
 		"nextval":      {kindNext, engine.OrderStrict, nextval},
 		"cache refill": {kindAhead, engine.OrderNode, nextval},
 		"row lock renewal": {kindLockRows, engine.OrderStrict, func(t *testing.T, s *Sequence, stick func()) {
-			_, err := s.b.LockRows(t.Context(), 7, engine.TableTag(engine.PostgresDatabase, 16400), engine.Exclusive, false)
+			_, err := s.b.LockRows(t.Context(), 7, engine.TableTag(engine.PostgresDatabase, 16400),
+				engine.Exclusive, false)
 			if err != nil {
 				t.Fatal(err)
 			}

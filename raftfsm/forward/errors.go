@@ -17,7 +17,8 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		// While other nodes can serve, the error stays 57P03, after which clients try one of them.
 		switch nodeIsFull, clusterIsFull := b.node.OutOfSpace(); {
 		case clusterIsFull:
-			return sqlstate.New(sqlstate.DiskFull, "could not write to the Raft log of a quorum: No space left on device").
+			return sqlstate.New(sqlstate.DiskFull,
+				"could not write to the Raft log of a quorum: No space left on device").
 				WithDetail("%s.", h.Detail).WithHint(peer.FullDisksHint)
 		case nodeIsFull:
 			message = "the disk of this node is full"
@@ -28,7 +29,8 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		hint = "Check the storage of the data directory."
 	case peer.ReasonFenced:
 		return sqlstate.New(sqlstate.CannotConnectNow, "the cluster is fenced, because its archive has newer data").
-			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or follow %s.", engine.RestoreProcedure)
+			WithDetail("%s.", h.Detail).
+			WithHint("Connect to the cluster that has the newer data, or follow %s.", engine.RestoreProcedure)
 	case peer.ReasonDiffers:
 		message = "this node does not serve, because its data differs from the cluster's"
 		hint = "Use another node."
@@ -46,8 +48,9 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		hint = "Try again in a moment. If the error persists, check the network from the leader to this node."
 	}
 
-	e := sqlstate.New(sqlstate.CannotConnectNow, message).WithHint("%s To connect to a node that can serve, list all nodes in the "+
-		"connection string and add target_session_attrs=read-write (JDBC: targetServerType=primary).", hint)
+	e := sqlstate.New(sqlstate.CannotConnectNow, message).
+		WithHint("%s To connect to a node that can serve, list all nodes in the "+
+			"connection string and add target_session_attrs=read-write (JDBC: targetServerType=primary).", hint)
 	if !h.OK() {
 		e = e.WithDetail("%s.", h.Detail)
 	}

@@ -65,7 +65,9 @@ func (b *Backend) sendExpected() {
 
 // announceExpected sends a kindExpect request, and completes the batch whatever the result. It bypasses Backend.ask, which
 // would conclude from a rejection that the leader does not support kindExecute either.
-func (b *Backend) announceExpected(r *route, batch []*gather.Ticket[engine.SequenceID]) (failed []*gather.Ticket[engine.SequenceID], _ error) {
+func (b *Backend) announceExpected(
+	r *route, batch []*gather.Ticket[engine.SequenceID],
+) (failed []*gather.Ticket[engine.SequenceID], _ error) {
 	if r.client != nil {
 		q := &request{gateway: b.gateway, applied: b.node.Applied()}
 		for _, t := range batch {
@@ -102,7 +104,8 @@ func (s *Server) expect(_ context.Context, q *request) ([]byte, error) {
 	}
 
 	if err := r.end(); err != nil {
-		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid list of expected sequences from another node: %w", err)
+		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation,
+			"invalid list of expected sequences from another node: %w", err)
 	}
 
 	return nil, nil

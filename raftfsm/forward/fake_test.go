@@ -90,7 +90,14 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &fakeCluster{t: t, faults: f, start: time.Now(), ctx: ctx, grown: make(chan struct{}), leader: -1}
 	for i := range nodes {
-		n := &fakeNode{c: c, i: i, fsm: raftfsm.New("c"), knows: -1, changed: make(chan struct{}), responses: map[uint64]chan raftfsm.Response{}}
+		n := &fakeNode{
+			c:         c,
+			i:         i,
+			fsm:       raftfsm.New("c"),
+			knows:     -1,
+			changed:   make(chan struct{}),
+			responses: map[uint64]chan raftfsm.Response{},
+		}
 		n.allocator = allocator.New(allocator.Config{
 			Source:    n.fsm,
 			PrelogMax: 1 << 16,
@@ -108,7 +115,12 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 	}
 
 	for _, n := range c.nodes {
-		n.backend = New(Config{Node: n, Name: fmt.Sprint(n.i), Gateway: uint64(100 + n.i), Dial: func(addr string) Client { return c.dial(n, addr) }})
+		n.backend = New(Config{
+			Node:    n,
+			Name:    fmt.Sprint(n.i),
+			Gateway: uint64(100 + n.i),
+			Dial:    func(addr string) Client { return c.dial(n, addr) },
+		})
 		n.server.SetBackend(n.backend)
 	}
 
@@ -311,13 +323,17 @@ func (n *fakeNode) log(e codec.Entry) (none raftfsm.Response, _ error) {
 }
 
 // Execute implements Node.
-func (n *fakeNode) Execute(ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command) (engine.Result, error) {
+func (n *fakeNode) Execute(
+	ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command,
+) (engine.Result, error) {
 	r, _, err := n.Change(ctx, id, h, c)
 	return r, err
 }
 
 // Change implements Node.
-func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command) (r engine.Result, w codec.OfflineWait, err error) {
+func (n *fakeNode) Change(
+	ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command,
+) (r engine.Result, w codec.OfflineWait, err error) {
 	propose := func(c engine.Command) (engine.Result, error) {
 		response, err := n.propose(id, h, c)
 		w = response.Offline
@@ -427,7 +443,9 @@ func (n *fakeNode) Locks() []engine.LockState {
 
 func (n *fakeNode) Unlock(owner uint64) { n.allocator.Unlock(owner) }
 
-func (n *fakeNode) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest) (bool, error) {
+func (n *fakeNode) LockTag(
+	ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest,
+) (bool, error) {
 	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
 	return n.allocator.LockTag(ctx, owner, tag, r)
 }
@@ -498,7 +516,10 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 		},
 		Position: &sequence.State{LastValue: d.Params.Start},
 	}
-	_, err = n.backend.Commit(t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}})
+	_, err = n.backend.Commit(t.Context(), 1, &engine.Commit{
+		Database: engine.PostgresDatabase,
+		Writes:   []engine.Write{put},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

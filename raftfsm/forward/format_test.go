@@ -31,7 +31,8 @@ func TestFollowerChecksFormat(t *testing.T) {
 		format uint64
 	}{
 		{"enum", &engine.Type{OID: engine.EnumTypes + 20000, Schema: engine.PublicNamespace, Name: "e", Owner: 10}, 4},
-		{"extension", (&engine.Extension{OID: engine.ExtensionOID("x"), Name: "x", Version: "1", Owner: 10}).Object(), 4},
+		{"extension",
+			(&engine.Extension{OID: engine.ExtensionOID("x"), Name: "x", Version: "1", Owner: 10}).Object(), 4},
 		{"worker ID", (&engine.WorkerID{Pool: "p", Token: 1, Millis: 1000}).Object(), 4},
 		{"owned worker ID", (&engine.WorkerID{Pool: "q", Token: 2, Millis: 1000, Owner: 10}).Object(), 10},
 		{"audit label", engine.AuditLabel(id.Sequence), 5},
@@ -39,7 +40,10 @@ func TestFollowerChecksFormat(t *testing.T) {
 		commit := func(format uint64) error {
 			b := New(Config{Node: oldFormatNode{c.nodes[1], format}, Dial: c.nodes[1].backend.dial})
 			defer b.Close()
-			_, err := b.Commit(t.Context(), 1, &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.Put{Object: test.object}}})
+			_, err := b.Commit(t.Context(), 1, &engine.Commit{
+				Database: id.Database,
+				Writes:   []engine.Write{&engine.Put{Object: test.object}},
+			})
 			return err
 		}
 
@@ -119,7 +123,10 @@ func TestOldLeaderGetsNoRangeFlag(t *testing.T) {
 	id := c.nodes[0].create(t, "s", nil).at(t, c.nodes[1]).id
 	for format, want := range map[uint64]bool{engine.SuspensionFormat - 1: false, engine.SuspensionFormat: true} {
 		var sent request
-		b := New(Config{Node: oldFormatNode{c.nodes[1], format}, Dial: func(addr string) Client { return rangeRecorder{c.dial(c.nodes[1], addr), &sent} }})
+		b := New(Config{
+			Node: oldFormatNode{c.nodes[1], format},
+			Dial: func(addr string) Client { return rangeRecorder{c.dial(c.nodes[1], addr), &sent} },
+		})
 		block, _, err := b.Sequence(id).NextRange(t.Context(), 1, 5, true)
 		b.Close()
 		if err != nil || block.Count() != 5 || sent.size != 5 || sent.nearClock != want {
@@ -145,7 +152,10 @@ func TestOldLeaderGetsNoLargeRange(t *testing.T) {
 		{engine.ArchiveFormat, large, true, sqlstate.SuccessfulCompletion},
 		{engine.ArchiveFormat, 1 << 60, true, sqlstate.InsufficientPrivilege},
 	} {
-		b := New(Config{Node: oldFormatNode{c.nodes[1], row.format}, Dial: func(addr string) Client { return c.dial(c.nodes[1], addr) }})
+		b := New(Config{
+			Node: oldFormatNode{c.nodes[1], row.format},
+			Dial: func(addr string) Client { return c.dial(c.nodes[1], addr) },
+		})
 		_, _, err := b.Sequence(id).NextRange(t.Context(), 1, row.size, row.nearClock)
 		b.Close()
 		if sqlstate.CodeOf(err) != row.want {

@@ -28,7 +28,8 @@ func TestFollower(t *testing.T) {
 			t.Fatal(b, err)
 		}
 		if s.Epoch() != epoch {
-			t.Errorf("the block has epoch %d but the node has epoch %d, so the block would count as invalid", epoch, s.Epoch())
+			t.Errorf("the block has epoch %d but the node has epoch %d, so the block would count as invalid",
+				epoch, s.Epoch())
 		}
 		if p, err := s.Position(ctx); err != nil || p.State.LastValue != 5 {
 			t.Error(p, err)
@@ -51,7 +52,8 @@ func TestFollower(t *testing.T) {
 			t.Error(v)
 		}
 
-		if err := n.backend.Checkpoint(ctx); err != nil || n.snapshots != 1 || c.nodes[0].snapshots != 1 || c.nodes[2].snapshots != 0 {
+		if err := n.backend.Checkpoint(ctx); err != nil || n.snapshots != 1 ||
+			c.nodes[0].snapshots != 1 || c.nodes[2].snapshots != 0 {
 			t.Error(err, n.snapshots, c.nodes[0].snapshots)
 		}
 
@@ -109,7 +111,8 @@ func TestCommitRejected(t *testing.T) {
 			Writes:   []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: 1 << 40}},
 		})
 		e := sqlstate.From(err)
-		if e == nil || e.Code != sqlstate.SerializationFailure || e.Message != "could not serialize access due to concurrent update" {
+		if e == nil || e.Code != sqlstate.SerializationFailure ||
+			e.Message != "could not serialize access due to concurrent update" {
 			t.Error(err)
 		}
 	})
@@ -239,7 +242,10 @@ func TestDeadlock(t *testing.T) {
 		first, second := c.nodes[1].backend, c.nodes[2].backend
 		_ = b.at(t, c.nodes[2])
 
-		for i, err := range []error{lockErr(first.Lock(t.Context(), 5, a.id)), lockErr(second.Lock(t.Context(), 5, b.id))} {
+		for i, err := range []error{
+			lockErr(first.Lock(t.Context(), 5, a.id)),
+			lockErr(second.Lock(t.Context(), 5, b.id)),
+		} {
 			if err != nil {
 				t.Fatal(i, err)
 			}
@@ -406,7 +412,10 @@ func TestAuditOfJumpsIsBounded(t *testing.T) {
 	id := engine.SequenceID{Database: 1, Sequence: 2}
 	const jumps = 100_000
 	for i := range int64(jumps) {
-		b.addRecord(id, engine.AllocationRecord{Block: sequence.Block{First: i << 22, Last: i << 22, Increment: 1}, Taker: engine.Taker{PID: 7}})
+		b.addRecord(id, engine.AllocationRecord{
+			Block: sequence.Block{First: i << 22, Last: i << 22, Increment: 1},
+			Taker: engine.Taker{PID: 7},
+		})
 	}
 
 	records := b.drainAudit()[0].Records

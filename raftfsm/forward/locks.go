@@ -40,7 +40,9 @@ func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) 
 	return b.lock(ctx, owner, id, false)
 }
 
-func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, reclaim bool) (p engine.Position, err error) {
+func (b *Backend) lock(
+	ctx context.Context, owner uint64, id engine.SequenceID, reclaim bool,
+) (p engine.Position, err error) {
 	var index uint64
 	var from *route
 	err = b.run(ctx, &operation{

@@ -17,7 +17,15 @@ import (
 var someID = engine.SequenceID{Database: 5, Sequence: 16384}
 
 func fullError() *sqlstate.Error {
-	return &sqlstate.Error{Severity: sqlstate.SeverityFatal, Code: "XX000", Message: "m", Detail: "d", Hint: "h", Where: "w", Position: -7}
+	return &sqlstate.Error{
+		Severity: sqlstate.SeverityFatal,
+		Code:     "XX000",
+		Message:  "m",
+		Detail:   "d",
+		Hint:     "h",
+		Where:    "w",
+		Position: -7,
+	}
 }
 
 func someRequests() map[byte]request {
@@ -30,7 +38,11 @@ func someRequests() map[byte]request {
 	oids.count = 32
 	tagged := q
 	tagged.try = true
-	tagged.tags = []ownedTag{{owner: 7, exclusive: true, tag: engine.LockTag{Class: engine.LockName, Database: 5, Number: math.MaxUint64, Schema: 2200, Name: "s"}}}
+	tagged.tags = []ownedTag{{
+		owner:     7,
+		exclusive: true,
+		tag:       engine.LockTag{Class: engine.LockName, Database: 5, Number: math.MaxUint64, Schema: 2200, Name: "s"},
+	}}
 	workers := q
 	workers.workers = engine.WorkerRequest{
 		Do: engine.WorkerLease,
@@ -49,9 +61,15 @@ func someRequests() map[byte]request {
 		Top:          8,
 		Count:        7,
 		ValidThrough: 6,
-		Locks:        []allocator.RowLock{{Tag: tagged.tags[0].tag, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}},
+		Locks: []allocator.RowLock{{
+			Tag:    tagged.tags[0].tag,
+			Modes:  engine.ForUpdate | engine.Writing,
+			Ticket: 8,
+			Next:   math.MaxUint32,
+		}},
 	}
-	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
+	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry,
+		kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
 		kindLockTag: tagged, kindRenewTags: tagged, kindUnlockTag: tagged, kindLockRows: rows}
 	execute := entry
 	reclaimed := q
@@ -148,10 +166,19 @@ func someFetches() [][]allocator.Fetch {
 	return [][]allocator.Fetch{
 		{{Block: block(1, 1, 1), Epoch: 3}, {Block: block(2, 2, 1), Epoch: 3}, {Block: block(3, 3, 1), Epoch: 3}},
 		{{Block: block(1, 1, 1), Epoch: 3}, {Block: block(2, 2, 1), Epoch: 4}, {Block: block(1, 1, 1), Epoch: 4}},
-		{{Block: block(10, -10, -5), Epoch: 1}, {Block: block(-15, -35, -5), Epoch: 1}, {Block: block(-40, -45, -5), Epoch: 1}},
+		{
+			{Block: block(10, -10, -5), Epoch: 1},
+			{Block: block(-15, -35, -5), Epoch: 1},
+			{Block: block(-40, -45, -5), Epoch: 1},
+		},
 		{{Block: block(math.MaxInt64-1, math.MaxInt64, 1)}, {Block: block(math.MinInt64, math.MinInt64+1, 1)}},
 		{{Block: block(math.MinInt64, math.MaxInt64-1, math.MaxInt64)}},
-		{{Err: allocator.ErrBlocked}, {Err: allocator.ErrNotServing}, {Err: fullError()}, {Block: block(4, 4, 9), Epoch: 1}},
+		{
+			{Err: allocator.ErrBlocked},
+			{Err: allocator.ErrNotServing},
+			{Err: fullError()},
+			{Block: block(4, 4, 9), Epoch: 1},
+		},
 	}
 }
 
@@ -185,7 +212,8 @@ func TestResultRoundTrip(t *testing.T) {
 		want := store.Apply(index+1, g.Next())
 		r := reader{b: appendResult(nil, want)}
 		got := r.result()
-		if r.end() != nil || len(got.Effects) != len(want.Effects) || (len(want.Effects) > 0 && !reflect.DeepEqual(got.Effects, want.Effects)) {
+		if r.end() != nil || len(got.Effects) != len(want.Effects) ||
+			(len(want.Effects) > 0 && !reflect.DeepEqual(got.Effects, want.Effects)) {
 			t.Fatalf("%+v, want %+v", got, want)
 		}
 		if (got.Err == nil) != (want.Err == nil) || (want.Err != nil && got.Err.Error() != want.Err.Error()) {
@@ -245,7 +273,8 @@ func FuzzFetches(f *testing.F) {
 		}
 
 		for _, x := range list {
-			if x.Err == nil && (x.Block.Increment == 0 || (x.Block.First > x.Block.Last != (x.Block.Increment < 0) && x.Block.First != x.Block.Last)) {
+			if x.Err == nil && (x.Block.Increment == 0 ||
+				(x.Block.First > x.Block.Last != (x.Block.Increment < 0) && x.Block.First != x.Block.Last)) {
 				t.Fatalf("impossible block %+v", x.Block)
 			}
 		}

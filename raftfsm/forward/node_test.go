@@ -28,14 +28,22 @@ type realNode struct {
 // realCluster starts nodes with real Raft and cluster ports. The first node is the leader.
 func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 	// With a shorter election timeout, a busy machine causes spurious elections and statements fail.
-	timing := node.Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
+	timing := node.Timing{
+		Election: 2 * time.Second,
+		Commit:   5 * time.Millisecond,
+		Lease:    5 * time.Second,
+		Renew:    500 * time.Millisecond,
+	}
 	var members []*realNode
 	var join []string
 	for i := range size {
 		var id atomic.Pointer[peer.Identity]
 		id.Store(&peer.Identity{NodeID: fmt.Sprint("n", i)})
 
-		port, err := peer.Listen(peer.Config{Listen: "127.0.0.1:0", Identity: func() peer.Identity { return *id.Load() }})
+		port, err := peer.Listen(peer.Config{
+			Listen:   "127.0.0.1:0",
+			Identity: func() peer.Identity { return *id.Load() },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +96,8 @@ func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 	// A node becomes a voter only once it has caught up, which it may never do while the test's load starves it.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		s, err := members[0].node.Admin().Status(t.Context())
-		if err == nil && len(s.Nodes) == size && !slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return !n.Voter }) {
+		if err == nil && len(s.Nodes) == size &&
+			!slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return !n.Voter }) {
 			return members
 		}
 		if time.Now().After(deadline) {

@@ -23,7 +23,11 @@ func TestOfflineMessages(t *testing.T) {
 	lag := offline.Lag{Nodes: []string{"n1", "n2"}, Left: 75 * time.Minute}
 
 	asked := []topUp{{id: someID, TopUp: allocator.TopUp{Target: 1 << 40, Have: 3, Waiting: true}}}
-	results := []topUp{{limit: 4, fetch: allocator.Fetch{Block: block(9, 3, -2), Epoch: 8}}, {limit: 1}, {fetch: allocator.Fetch{Err: allocator.ErrBlocked}}}
+	results := []topUp{
+		{limit: 4, fetch: allocator.Fetch{Block: block(9, 3, -2), Epoch: 8}},
+		{limit: 1},
+		{fetch: allocator.Fetch{Err: allocator.ErrBlocked}},
+	}
 	for _, x := range []struct {
 		want    any
 		encoded []byte

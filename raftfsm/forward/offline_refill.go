@@ -183,7 +183,8 @@ const limitWarningInterval = 10 * time.Minute
 // warnAboutLimit logs a warning if the leader's limit keeps a cache from lasting for the sequence's period.
 func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 	q := &b.offline.queues
-	if t.fetch.Err != nil || t.limit >= t.Target || (!q.warned.IsZero() && time.Since(q.warned) < limitWarningInterval) {
+	if t.fetch.Err != nil || t.limit >= t.Target ||
+		(!q.warned.IsZero() && time.Since(q.warned) < limitWarningInterval) {
 		return
 	}
 
@@ -200,7 +201,8 @@ func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 
 	if def, ok := db.SequenceByOID(s.id.Sequence); ok {
 		q.warned = time.Now()
-		b.logger.Warn("the node cache of an offline sequence is too small for its period", "database", db.Name, "sequence", def.Name,
+		b.logger.Warn("the node cache of an offline sequence is too small for its period",
+			"database", db.Name, "sequence", def.Name,
 			"offline", period.String(), "lasts", lasts.Round(100*time.Millisecond).String(), "limit", t.limit,
 			"hint", "without a leader, the cached values would run out before the time set by the option \"offline\" has passed; "+
 				"a node caches at most the leader's --prelog-max values, at most 1/1024 of the sequence's remaining values, "+

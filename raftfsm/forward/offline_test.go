@@ -28,7 +28,10 @@ func offlineCluster(t *testing.T, size int, change func(*sequence.Params)) (*fak
 func (c *fakeCluster) createForOffline(t *testing.T, change func(*sequence.Params)) *Sequence {
 	c.lead(0)
 	for _, name := range c.names() {
-		e := codec.Entry{Format: engine.NewestFormat, Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}}}
+		e := codec.Entry{
+			Format: engine.NewestFormat,
+			Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}},
+		}
 		if _, err := c.nodes[0].log(e); err != nil {
 			t.Fatal(err)
 		}
@@ -233,7 +236,8 @@ func TestSetvalInvalidatesOfflineCache(t *testing.T) {
 
 		for i, s := range handles {
 			if b, _, err := s.Next(t.Context(), 1); sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {
-				t.Errorf("node %d returned %+v, %v after a setval; want it to wait for a refill until the timeout", i, b, err)
+				t.Errorf("node %d returned %+v, %v after a setval; want it to wait for a refill until the timeout",
+					i, b, err)
 			}
 		}
 	})
@@ -284,7 +288,8 @@ func TestSetvalWaitsForOfflineLease(t *testing.T) {
 			c.nodes[2].backend.Close()
 			c.nodes[2].partition(true)
 		}, 0, 0},
-		{"partition", func(_ *testing.T, c *fakeCluster, _ *Sequence) { c.nodes[2].partition(true) }, 37 * time.Second, 38 * time.Second},
+		{"partition", func(_ *testing.T, c *fakeCluster, _ *Sequence) { c.nodes[2].partition(true) },
+			37 * time.Second, 38 * time.Second},
 		{"node returns", func(_ *testing.T, c *fakeCluster, _ *Sequence) {
 			c.nodes[2].partition(true)
 			time.AfterFunc(5*time.Second, func() { c.nodes[2].partition(false) })
@@ -452,7 +457,8 @@ func TestOfflineExhaustion(t *testing.T) {
 			}
 
 			synctest.Wait()
-			if returned < limit-2*(limit/1024) || !s.offlineStatus().Limited || strings.Count(log.String(), "sequence=s") != 1 {
+			if returned < limit-2*(limit/1024) || !s.offlineStatus().Limited ||
+				strings.Count(log.String(), "sequence=s") != 1 {
 				t.Errorf("%d of %d values; status %+v; log %q", returned, limit, s.offlineStatus(), log.String())
 			}
 		})
@@ -478,7 +484,10 @@ func TestManyOfflineSequences(t *testing.T) {
 			next := *def
 			next.OID = def.OID + engine.OID(1+i)
 			next.Name = fmt.Sprint("s", i)
-			create.Writes = append(create.Writes, &engine.PutSequence{Sequence: next, Position: &sequence.State{LastValue: 1}})
+			create.Writes = append(create.Writes, &engine.PutSequence{
+				Sequence: next,
+				Position: &sequence.State{LastValue: 1},
+			})
 		}
 
 		commit := func(c *engine.Commit, idle time.Duration) (calls int64, entries uint64) {

@@ -79,7 +79,8 @@ func (b *Backend) settled(w codec.OfflineWait) bool {
 	// A single node waits only for removed members. Read the members first, so that a removal in between is not missed.
 	_, members := b.node.Membership()
 	changes := b.node.Offline().Unconfirmed
-	return offline.Settled(changes) || (members <= 1 && !slices.ContainsFunc(changes, func(c codec.OfflineChange) bool { return c.Node != "" }))
+	return offline.Settled(changes) ||
+		(members <= 1 && !slices.ContainsFunc(changes, func(c codec.OfflineChange) bool { return c.Node != "" }))
 }
 
 const (

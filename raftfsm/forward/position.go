@@ -18,7 +18,8 @@ func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.Stat
 	case err != nil:
 		return 0, s.clientError(err)
 	case len(r.Effects) == 0:
-		return 0, sqlstate.New(sqlstate.InternalError, "setval was committed, but the Raft state machine returned no result for it")
+		return 0, sqlstate.New(sqlstate.InternalError,
+			"setval was committed, but the Raft state machine returned no result for it")
 	}
 
 	return r.Effects[0].Epoch, nil

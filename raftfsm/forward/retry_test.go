@@ -13,7 +13,8 @@ import (
 
 // TestRetry runs scripts of failures against each policy. Every attempt takes a second, and the last error repeats.
 func TestRetry(t *testing.T) {
-	lost, safe, blocked, full := peer.ErrLost, allocator.ErrNotServing, allocator.ErrBlocked, sqlstate.New(sqlstate.DiskFull, "full")
+	lost, safe, blocked, full := peer.ErrLost, allocator.ErrNotServing, allocator.ErrBlocked,
+		sqlstate.New(sqlstate.DiskFull, "full")
 	malformed := new(route).unreadable(errMalformed)
 	read := policy{}
 	change := policy{changes: true}
@@ -60,8 +61,10 @@ func TestRetry(t *testing.T) {
 			})
 
 			cancel()
-			if attempts != x.attempts || (err == nil) != (x.want == "") || (err != nil && sqlstate.CodeOf(err) != x.want) {
-				t.Errorf("%s: got %v after %d attempts, want SQLSTATE %q after %d", x.name, err, attempts, x.want, x.attempts)
+			if attempts != x.attempts || (err == nil) != (x.want == "") ||
+				(err != nil && sqlstate.CodeOf(err) != x.want) {
+				t.Errorf("%s: got %v after %d attempts, want SQLSTATE %q after %d",
+					x.name, err, attempts, x.want, x.attempts)
 			}
 		}
 	})

@@ -27,7 +27,9 @@ func (n *recordingNode) IssueCacheLease(ctx context.Context, gateway, applied ui
 	return n.fakeNode.IssueCacheLease(ctx, gateway, applied)
 }
 
-func (n *recordingNode) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
+func (n *recordingNode) Workers(
+	ctx context.Context, database engine.OID, q engine.WorkerRequest,
+) ([]engine.LeasedID, error) {
 	n.mu.Lock()
 	n.database = database
 	n.request = q
@@ -68,7 +70,8 @@ func TestCacheLeaseRequestDescribesItsSender(t *testing.T) {
 
 		gateway, applied := follower.backend.gateway, follower.Applied()
 		if leader.gateway != gateway || leader.applied != applied {
-			t.Errorf("the leader has registered node %d at entry %d, want node %d at entry %d", leader.gateway, leader.applied, gateway, applied)
+			t.Errorf("the leader has registered node %d at entry %d, want node %d at entry %d",
+				leader.gateway, leader.applied, gateway, applied)
 		}
 	})
 }
@@ -77,7 +80,11 @@ func TestWorkerRequestKeepsItsDatabaseAndRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader, follower := recordingCluster(t)
 		const database, role = engine.FirstNormalObjectID, engine.FirstNormalObjectID + 1
-		q := engine.WorkerRequest{Do: engine.WorkerRelease, Role: role, ID: engine.WorkerID{Pool: "p", Number: 3, Token: 4, Millis: 5}}
+		q := engine.WorkerRequest{
+			Do:   engine.WorkerRelease,
+			Role: role,
+			ID:   engine.WorkerID{Pool: "p", Number: 3, Token: 4, Millis: 5},
+		}
 		if _, err := follower.backend.Workers(t.Context(), database, q); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +93,8 @@ func TestWorkerRequestKeepsItsDatabaseAndRole(t *testing.T) {
 		defer leader.mu.Unlock()
 
 		if leader.database != database || leader.request != q {
-			t.Errorf("the leader got %+v for database %d, want %+v for database %d", leader.request, leader.database, q, database)
+			t.Errorf("the leader got %+v for database %d, want %+v for database %d",
+				leader.request, leader.database, q, database)
 		}
 	})
 }

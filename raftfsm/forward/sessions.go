@@ -51,7 +51,13 @@ type SessionInfo struct {
 // ShareSessions lets other nodes reach this node's sessions, and returns the means to reach theirs. The function members
 // must return a new slice of all members.
 func (b *Backend) ShareSessions(members func() []Member, local LocalSessions) *Sessions {
-	s := &Sessions{b: b, members: members, local: local, load: map[string]*peerLoad{}, delivered: map[signalID]struct{}{}}
+	s := &Sessions{
+		b:         b,
+		members:   members,
+		local:     local,
+		load:      map[string]*peerLoad{},
+		delivered: map[signalID]struct{}{},
+	}
 	b.sessions.Store(s)
 	return s
 }
@@ -104,7 +110,8 @@ func (s *Sessions) find(ctx context.Context, pid uint32, q signalRequest) (found
 			err = errNoAnswer(c.to, failure, "could not look up PID %d on node %s", pid, c.to.name())
 			failed = append(failed, c.to.name())
 		case exists && found != nil:
-			return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "more than one node has a session with PID %d", pid).
+			return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+				"more than one node has a session with PID %d", pid).
 				WithHint("Close one of the two sessions from its client, or restart node %s.", c.to.name())
 		case exists:
 			found = t
@@ -116,7 +123,8 @@ func (s *Sessions) find(ctx context.Context, pid uint32, q signalRequest) (found
 	}
 
 	if len(failed) > 1 {
-		return nil, sqlstate.Errorf(sqlstate.CodeOf(err), "could not look up PID %d on the nodes %s", pid, strings.Join(failed, ", ")).
+		return nil, sqlstate.Errorf(sqlstate.CodeOf(err), "could not look up PID %d on the nodes %s",
+			pid, strings.Join(failed, ", ")).
 			WithDetail("These nodes run an older release or are not responding.").
 			WithHint("The session can be on any of these nodes. Run the statement on each of them, or finish the upgrade.")
 	}
@@ -158,7 +166,8 @@ func (t *Target) Signal(terminate bool) (bool, error) {
 	}
 
 	<-expired // The request may still be on its way.
-	return false, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "node %s did not confirm the signal to PID %d", t.node.name(), t.pid).
+	return false, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "node %s did not confirm the signal to PID %d",
+		t.node.name(), t.pid).
 		WithHint("The signal may have been delivered. Check pg_stat_activity before you retry.")
 }
 
@@ -203,13 +212,15 @@ func (m Member) name() string { return peer.Name(m.ID, m.Addr) }
 // errNoAnswer returns the error for a call to a node that had no effect.
 func errNoAnswer(m Member, cause error, format string, args ...any) *sqlstate.Error {
 	if sqlstate.CodeOf(cause) == sqlstate.FeatureNotSupported {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, format, args...).WithDetail("The node runs an older release.").
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, format, args...).
+			WithDetail("The node runs an older release.").
 			WithHint("Run the statement on node %q, or upgrade that node.", peer.NameOf(m.ID))
 	}
 	if errors.Is(cause, peer.ErrLost) {
 		cause = errUnresponsive // The call only read, so its outcome does not matter.
 	}
 
-	return sqlstate.Errorf(sqlstate.CannotConnectNow, format, args...).WithDetail("The request failed: %s.", sqlstate.From(cause).Message).
+	return sqlstate.Errorf(sqlstate.CannotConnectNow, format, args...).
+		WithDetail("The request failed: %s.", sqlstate.From(cause).Message).
 		WithHint("Check the node with \"seqd cluster status\". If it is running, try again, or run the statement there.")
 }

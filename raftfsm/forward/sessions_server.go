@@ -146,7 +146,14 @@ func appendSignalRequest(b []byte, q *signalRequest) []byte {
 }
 
 func (r *reader) signalRequest() signalRequest {
-	return signalRequest{needsKey: r.bool(), key: r.string(), start: r.int(), terminate: r.bool(), serial: r.uint(), deadline: time.Duration(r.int())}
+	return signalRequest{
+		needsKey:  r.bool(),
+		key:       r.string(),
+		start:     r.int(),
+		terminate: r.bool(),
+		serial:    r.uint(),
+		deadline:  time.Duration(r.int()),
+	}
 }
 
 func appendSessionInfo(b []byte, info SessionInfo) []byte {

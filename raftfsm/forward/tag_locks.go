@@ -68,7 +68,9 @@ type tagLocks struct {
 // LockTag acquires a lock, such as an advisory lock, for a session on this node (see allocator.LockTag). If the
 // session later loses the lock, the "lost" callback is called. If "try" is true, LockTag returns false instead of
 // waiting for an unavailable lock.
-func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, exclusive, try bool, lost func()) (got bool, err error) {
+func (b *Backend) LockTag(
+	ctx context.Context, owner uint64, tag engine.LockTag, exclusive, try bool, lost func(),
+) (got bool, err error) {
 	k := ownedTag{uint32(owner), tag, exclusive}
 	for attempts := 1; ; attempts++ {
 		g := &tagGrant{onLost: lost}
@@ -385,7 +387,8 @@ func (b *Backend) askTags(ctx context.Context, r *route, list []ownedTag) (kept 
 	switch {
 	case r.self:
 		for _, k := range list {
-			ok, err := b.node.LockTag(ctx, uint64(k.owner), k.tag, allocator.TagRequest{Exclusive: k.exclusive, Again: true})
+			ok, err := b.node.LockTag(ctx, uint64(k.owner), k.tag,
+				allocator.TagRequest{Exclusive: k.exclusive, Again: true})
 			if err != nil {
 				return nil, err
 			}

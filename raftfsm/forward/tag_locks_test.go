@@ -27,7 +27,8 @@ func TestAdvisoryLocksAreClusterWide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 5 * time.Millisecond})
 		c.lead(0)
-		if !c.nodes[1].tryAdvisory(t, 1, 7, nil) || c.nodes[0].tryAdvisory(t, 1, 7, nil) || c.nodes[2].tryAdvisory(t, 1, 7, nil) {
+		if !c.nodes[1].tryAdvisory(t, 1, 7, nil) || c.nodes[0].tryAdvisory(t, 1, 7, nil) ||
+			c.nodes[2].tryAdvisory(t, 1, 7, nil) {
 			t.Error("sessions with the same number on different nodes are not told apart")
 		}
 
@@ -100,7 +101,8 @@ func TestAdvisoryLocksLost(t *testing.T) {
 
 		given := time.Now().UnixNano()
 		if at := lostAt.Load(); at == 0 || at >= given {
-			t.Errorf("another session acquired the lock at %d, want the holder to be notified first (notified at %d)", given, at)
+			t.Errorf("another session acquired the lock at %d, want the holder to be notified first (notified at %d)",
+				given, at)
 		}
 	})
 }

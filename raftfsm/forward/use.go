@@ -339,7 +339,8 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 
 	var r usage.Report
 	if err := json.Unmarshal(q.entry, &r); err != nil {
-		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "could not decode the usage report from another node: %w", err)
+		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation,
+			"could not decode the usage report from another node: %w", err)
 	}
 
 	over := s.node.LeaderChanged()

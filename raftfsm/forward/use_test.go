@@ -21,7 +21,8 @@ func TestStatisticsAreFresh(t *testing.T) {
 			began := time.Now()
 
 			uses, err := n.backend.SequenceUses(x.ctx, engine.PostgresDatabase)
-			if err != nil || len(uses) != 1 || uses[0].Estimated || uses[0].Skipped[engine.SkippedByNode] != int64(5*(i+1)) {
+			if err != nil || len(uses) != 1 || uses[0].Estimated ||
+				uses[0].Skipped[engine.SkippedByNode] != int64(5*(i+1)) {
 				t.Fatalf("node %d: got %+v, %v; want exactly %d skipped values", i, uses, err, 5*(i+1))
 			}
 			if took := time.Since(began); took > usesEvery/10 {

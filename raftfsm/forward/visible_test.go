@@ -50,7 +50,10 @@ func TestReplyCoversEntryBeingApplied(t *testing.T) {
 
 				leader.fsm.Observe(stoppingObserver{fakeObserver{leader.allocator, leader}, resume})
 				follower.fsm.Simulate(seams.Node{Applying: func(*raft.Log) { time.Sleep(lagMax / 2) }})
-				drop := &engine.Commit{Database: s.id.Database, Writes: []engine.Write{&engine.DropSequence{OID: def.OID, Expect: def.Version}}}
+				drop := &engine.Commit{
+					Database: s.id.Database,
+					Writes:   []engine.Write{&engine.DropSequence{OID: def.OID, Expect: def.Version}},
+				}
 				go func() { _, _ = leader.backend.Commit(t.Context(), 1, drop) }()
 				synctest.Wait()
 

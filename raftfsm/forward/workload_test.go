@@ -60,14 +60,26 @@ func (a *auditor) next(ctx context.Context, s *Sequence, owner uint64) error {
 }
 
 // allocate allocates up to n values at once. The upper bits of owner are the number of the node.
-func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error), owner uint64, n int) error {
+func (a *auditor) allocate(
+	ctx context.Context,
+	take func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error),
+	owner uint64,
+	n int,
+) error {
 	begin := a.calls.Begin()
 	run, epoch, err := take(ctx, owner, uint64(n))
 	if err != nil {
 		return err
 	}
 
-	a.calls.End(history.Call{First: run.First, Last: run.Last, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})
+	a.calls.End(history.Call{
+		First:   run.First,
+		Last:    run.Last,
+		Epoch:   epoch,
+		Begin:   begin,
+		Session: int(owner),
+		Node:    int(owner >> 8),
+	})
 	values := run.Last - run.First + 1
 	if values < 1 || values > int64(n) {
 		a.t.Errorf("%d fetches of one value returned %d values: %+v", n, values, run)
@@ -86,7 +98,14 @@ func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64
 
 	// The fake cluster does not enforce cache leases, so a setval does not invalidate node caches before it returns.
 	if err == nil && !a.perNode {
-		a.calls.End(history.Call{Op: history.Set, First: v, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})
+		a.calls.End(history.Call{
+			Op:      history.Set,
+			First:   v,
+			Epoch:   epoch,
+			Begin:   begin,
+			Session: int(owner),
+			Node:    int(owner >> 8),
+		})
 	}
 
 	a.mu.Lock()
@@ -190,16 +209,27 @@ func workload(t *testing.T, order engine.Order) {
 	sessions.Wait()
 	time.Sleep(time.Second)
 	a.checkSetVals()
-	t.Logf("%d values, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took.Load(), len(a.results),
-		a.unknown, commits.Load(), canceled.Load(), c.nodes[0].backend.calls.Load(), c.nodes[1].backend.calls.Load(), c.nodes[2].backend.calls.Load())
+	t.Logf("%d values, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls",
+		a.took.Load(), len(a.results),
+		a.unknown, commits.Load(), canceled.Load(), c.nodes[0].backend.calls.Load(),
+		c.nodes[1].backend.calls.Load(), c.nodes[2].backend.calls.Load())
 
-	if a.took.Load() < 1000 || len(a.results) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs.Load() == 0 && !a.perNode) {
+	if a.took.Load() < 1000 || len(a.results) < 20 || commits.Load() == 0 ||
+		canceled.Load() == 0 || (a.runs.Load() == 0 && !a.perNode) {
 		t.Error("the run had too few operations for a meaningful test")
 	}
 }
 
 // step performs one random operation.
-func step(t *testing.T, random *rand.Rand, c *fakeCluster, a *auditor, s *Sequence, owner uint64, sets, commits *atomic.Int64) error {
+func step(
+	t *testing.T,
+	random *rand.Rand,
+	c *fakeCluster,
+	a *auditor,
+	s *Sequence,
+	owner uint64,
+	sets, commits *atomic.Int64,
+) error {
 	ctx := context.Background()
 	switch n := random.IntN(200); {
 	case n < 6:

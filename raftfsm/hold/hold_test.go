@@ -33,31 +33,42 @@ func TestEveryWayToStartAHistory(t *testing.T) {
 		{"seqd restore", Facts{Source: Backup}, unlessStated, "after it was taken"},
 		{"seqd restore, of a cluster on hold", Facts{Source: Backup, Unfinished: true}, always, "still on hold"},
 		{"seqd cluster recover", Facts{Source: Survivor}, unlessStated, "may lack the last values"},
-		{"seqd cluster recover, of a cluster on hold", Facts{Source: Survivor, Unfinished: true}, always, "still on hold"},
+		{"seqd cluster recover, of a cluster on hold", Facts{Source: Survivor, Unfinished: true},
+			always, "still on hold"},
 		{"a merge of every sequence", Facts{Source: Merge}, unlessStated, "none of the data directories"},
 		{"a merge that omits a sequence", Facts{Source: Merge, Unmerged: true}, always, "could not be merged"},
 		{"a merge with a cluster on hold", Facts{Source: Merge, Unfinished: true}, always, "still on hold"},
 		{"the disks of a superseded cluster", Facts{Source: Superseded}, always, "the cluster lacks"},
 
 		{"an archive whose server kept running", archive(func(*Record) {}), proven, "running ever since"},
-		{"an archive that was just created", archive(func(r *Record) { r.WrittenTo.Table = 0 }), proven, "running ever since"},
+		{"an archive that was just created", archive(func(r *Record) { r.WrittenTo.Table = 0 }),
+			proven, "running ever since"},
 		{"a restart or a snapshot", archive(func(r *Record) { r.Restarted = true }), unlessStated, "has restarted"},
 		{"a failover", archive(func(r *Record) { r.FoundIn.Timeline = 2 }), unlessStated, "from timeline 1 to 2"},
-		{"pg_upgrade", archive(func(r *Record) { r.FoundIn.System = 8 }), unlessStated, "another PostgreSQL installation"},
+		{"pg_upgrade", archive(func(r *Record) { r.FoundIn.System = 8 }), unlessStated,
+			"another PostgreSQL installation"},
 		{"a copied database", archive(func(r *Record) { r.FoundIn.Database++ }), unlessStated, "copied or loaded"},
 		{"a reloaded table", archive(func(r *Record) { r.FoundIn.Table++ }), unlessStated, "copied or loaded"},
 		{"records that are still owed", archive(func(r *Record) { r.Owed = true }), unlessStated, "writing them again"},
-		{"a read-only server with more", archive(func(r *Record) { r.Newer = "pg2" }), always, "pg2 has newer records than pg1"},
+		{"a read-only server with more", archive(func(r *Record) { r.Newer = "pg2" }),
+			always, "pg2 has newer records than pg1"},
 
-		{"a hidden timeline", archive(func(r *Record) { r.WrittenTo.Timeline, r.FoundIn.Timeline = 0, 0 }), unlessStated, "timeline"},
-		{"a timeline that was hidden", archive(func(r *Record) { r.WrittenTo.Timeline = 0 }), unlessStated, "could not read"},
-		{"a timeline that is now hidden", archive(func(r *Record) { r.FoundIn.Timeline = 0 }), unlessStated, "could not read"},
-		{"a hidden system", archive(func(r *Record) { r.WrittenTo.System, r.FoundIn.System = 0, 0 }), unlessStated, "system identifier"},
-		{"a system that was hidden", archive(func(r *Record) { r.WrittenTo.System = 0 }), unlessStated, "could not read"},
-		{"a system that is now hidden", archive(func(r *Record) { r.FoundIn.System = 0 }), unlessStated, "could not read"},
+		{"a hidden timeline", archive(func(r *Record) { r.WrittenTo.Timeline, r.FoundIn.Timeline = 0, 0 }),
+			unlessStated, "timeline"},
+		{"a timeline that was hidden", archive(func(r *Record) { r.WrittenTo.Timeline = 0 }),
+			unlessStated, "could not read"},
+		{"a timeline that is now hidden", archive(func(r *Record) { r.FoundIn.Timeline = 0 }),
+			unlessStated, "could not read"},
+		{"a hidden system", archive(func(r *Record) { r.WrittenTo.System, r.FoundIn.System = 0, 0 }),
+			unlessStated, "system identifier"},
+		{"a system that was hidden", archive(func(r *Record) { r.WrittenTo.System = 0 }),
+			unlessStated, "could not read"},
+		{"a system that is now hidden", archive(func(r *Record) { r.FoundIn.System = 0 }),
+			unlessStated, "could not read"},
 
 		{"records of 0.6.0", archive(func(r *Record) { *r = Record{Restarted: true} }), warns, "0.6.0"},
-		{"records of 0.6.0, and a server with more", archive(func(r *Record) { *r = Record{Newer: "pg2"} }), always, "newer records"},
+		{"records of 0.6.0, and a server with more", archive(func(r *Record) { *r = Record{Newer: "pg2"} }),
+			always, "newer records"},
 	} {
 		for _, stated := range []bool{false, true} {
 			way.facts.Stated = stated
@@ -65,7 +76,8 @@ func TestEveryWayToStartAHistory(t *testing.T) {
 
 			wantHold := way.want == always || (way.want == unlessStated && !stated)
 			if got.Hold != wantHold || got.Proven != (way.want == proven) || !strings.Contains(got.Reason, way.reason) {
-				t.Errorf("%s, stated %v: got %+v; want the hold %v, because %q", way.name, stated, got, wantHold, way.reason)
+				t.Errorf("%s, stated %v: got %+v; want the hold %v, because %q",
+					way.name, stated, got, wantHold, way.reason)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ const Restore = "stop the clients and all nodes, and follow " + engine.RestorePr
 // Effect and Remedy explain a hold to the operator.
 const (
 	Effect = "nextval fails for every sequence that has not been resumed, including new ones"
-	Remedy = "finish " + engine.RestoreProcedure + ": keep the old cluster and the clients stopped, repeat any lost changes, " +
+	Remedy = "finish " + engine.RestoreProcedure +
+		": keep the old cluster and the clients stopped, repeat any lost changes, " +
 		"and end the hold with seqd advance --resume"
 )

@@ -118,7 +118,8 @@ func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
 		return nil // The command is a retry, and must receive its stored result.
 	}
 
-	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of memory for the keys and requests of database \"%s\"", c.Database.Name).
+	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of memory for the keys and requests of database \"%s\"",
+		c.Database.Name).
 		WithHint("A new database copies the sequence keys and stored requests of its template, and each copy counts in full toward --key-memory. " +
 			"Use a template with fewer keys, drop other copies, or raise --key-memory on every node.")
 }
@@ -213,7 +214,9 @@ func (m *Memory) ExplainCommit(c *engine.Commit, err *sqlstate.Error) *sqlstate.
 	if !isFull(err) {
 		return err
 	}
-	largest := slices.MaxFunc(c.Keys, func(x, y engine.ChangeKeys) int { return cmp.Compare(x.MaxGrowth(), y.MaxGrowth()) })
+	largest := slices.MaxFunc(c.Keys, func(x, y engine.ChangeKeys) int {
+		return cmp.Compare(x.MaxGrowth(), y.MaxGrowth())
+	})
 	return m.explain(engine.SequenceID{Database: c.Database, Sequence: largest.Sequence}, largest.MaxGrowth(), err)
 }
 

@@ -21,8 +21,12 @@ const (
 
 func newKeyStore(t *testing.T) *engine.Store {
 	s := engine.NewStore()
-	c := &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}}
-	for oid, owner := smallSequence, engine.PgReadAllStats; oid <= lastSequence; oid, owner = oid+1, engine.BootstrapSuperuser {
+	c := &engine.Commit{
+		Database: engine.PostgresDatabase,
+		Writes:   []engine.Write{&engine.Put{Object: logtest.KeysExtension()}},
+	}
+	for oid, owner := smallSequence, engine.PgReadAllStats; oid <= lastSequence; oid, owner = oid+1,
+		engine.BootstrapSuperuser {
 		c.Writes = append(c.Writes, &engine.PutSequence{
 			Position: &sequence.State{LastValue: 1},
 			Sequence: engine.Sequence{
@@ -31,7 +35,14 @@ func newKeyStore(t *testing.T) *engine.Store {
 				Name:        fmt.Sprint("s", oid),
 				Owner:       owner,
 				Persistence: engine.Permanent,
-				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1},
+				Params: sequence.Params{
+					Type:      sequence.BigInt,
+					Start:     1,
+					Increment: 1,
+					Min:       1,
+					Max:       1 << 62,
+					Cache:     1,
+				},
 			},
 		})
 	}
@@ -80,7 +91,10 @@ func TestBranchesCountTowardTheLimit(t *testing.T) {
 	m := NewMemory(s, testLimit)
 
 	branch := func(oid engine.OID) *engine.CreateDatabase {
-		return &engine.CreateDatabase{Template: engine.PostgresDatabase, Database: engine.DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: engine.BootstrapSuperuser}}
+		return &engine.CreateDatabase{
+			Template: engine.PostgresDatabase,
+			Database: engine.DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: engine.BootstrapSuperuser},
+		}
 	}
 	if err := m.AdmitBranch(branch(30000)); err != nil || s.Apply(3, branch(30000)).Err != nil {
 		t.Fatal("the first branch has failed: ", err)

@@ -66,17 +66,20 @@ func TestMistakesAreFound(t *testing.T) {
 		"setval during the wait":         {terms: 2, requests: 3, sets: 1, mistakes: mistakes{ungatedSetval: true}},
 		"counted from apply":             {ticks: 2, terms: 2, requests: 3, mistakes: mistakes{askedAtApply: true}},
 		"lease proposed during the wait": {terms: 3, requests: 3, mistakes: mistakes{earlyAcquire: true}},
-		"released while serving":         {terms: 2, requests: 3, releases: 1, mistakes: mistakes{releaseWhileServing: true}},
-		"prefetch":                       {terms: 1, requests: 3, mistakes: mistakes{prefetch: true}},
-		"range kept over setval":         {terms: 1, requests: 3, sets: 1, mistakes: mistakes{keepRange: true}},
-		"no check of the term":           {terms: 3, requests: 3, sets: 1, mistakes: mistakes{noTermCheck: true}},
-		"late waiters served at apply":   {ticks: 2, terms: 2, requests: 3, mistakes: mistakes{lateWaiters: true}},
-		"only the last lease counts":     {ticks: 1, terms: 2, requests: 3, renewals: 1, mistakes: mistakes{lastLeaseOnly: true}},
-		"short lease of a snapshot":      {ticks: 1, terms: 2, requests: 3, crashes: 1, renewals: 1, mistakes: mistakes{trustSnapshot: true}},
+		"released while serving": {terms: 2, requests: 3, releases: 1,
+			mistakes: mistakes{releaseWhileServing: true}},
+		"prefetch":                     {terms: 1, requests: 3, mistakes: mistakes{prefetch: true}},
+		"range kept over setval":       {terms: 1, requests: 3, sets: 1, mistakes: mistakes{keepRange: true}},
+		"no check of the term":         {terms: 3, requests: 3, sets: 1, mistakes: mistakes{noTermCheck: true}},
+		"late waiters served at apply": {ticks: 2, terms: 2, requests: 3, mistakes: mistakes{lateWaiters: true}},
+		"only the last lease counts": {ticks: 1, terms: 2, requests: 3, renewals: 1,
+			mistakes: mistakes{lastLeaseOnly: true}},
+		"short lease of a snapshot": {ticks: 1, terms: 2, requests: 3, crashes: 1,
+			renewals: 1, mistakes: mistakes{trustSnapshot: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			deferUnless(t, name, "no lease", "no wait for the old lease", "the wait is too short", "setval during the wait",
-				"prefetch", "range kept over setval")
+			deferUnless(t, name, "no lease", "no wait for the old lease", "the wait is too short",
+				"setval during the wait", "prefetch", "range kept over setval")
 			m.duration = 2
 			wantViolation(t, m.explore(t, 4_000_000))
 		})

@@ -54,7 +54,8 @@ func TestOfflineLeasesPreventStaleValues(t *testing.T) {
 
 	for name, m := range models {
 		t.Run(name, func(t *testing.T) {
-			deferUnless(t, name, "two changes", "option added", "period raised", "period reduced", "option removed", "member removed")
+			deferUnless(t, name, "two changes", "option added", "period raised", "period reduced",
+				"option removed", "member removed")
 			wantNoViolation(t, m.check(t))
 		})
 	}
@@ -79,7 +80,13 @@ func addFullModels(models map[string]offlineModel) {
 	}
 
 	models["all faults"] = offlineModel{period: longPeriod, log: setvalLog, failovers: 2, zombies: true, restarts: true}
-	models["reduced, re-election"] = offlineModel{period: longPeriod, log: reduceLog, failovers: 2, zombies: true, timed: true}
+	models["reduced, re-election"] = offlineModel{
+		period:    longPeriod,
+		log:       reduceLog,
+		failovers: 2,
+		zombies:   true,
+		timed:     true,
+	}
 	models["node ID reused, failover"] = offlineModel{period: longPeriod, log: rejoinLog, failovers: 1}
 }
 
@@ -95,24 +102,31 @@ func TestOfflineMistakesAreFound(t *testing.T) {
 		model offlineModel
 		want  string
 	}{
-		{"a new leader waits only for the cache lease", bug{shortInherited: true}, offlineModel{log: setvalLog, failovers: 1}, stale},
-		{"a reduction waits for the new period", bug{newPeriod: true}, offlineModel{log: reduceLog, sequential: true}, stale},
+		{"a new leader waits only for the cache lease", bug{shortInherited: true},
+			offlineModel{log: setvalLog, failovers: 1}, stale},
+		{"a reduction waits for the new period", bug{newPeriod: true},
+			offlineModel{log: reduceLog, sequential: true}, stale},
 		{"a removed member is ignored", bug{ignoreRemoved: true}, offlineModel{log: removeLog}, stale},
 		{"only the reduction waits for the old period", bug{noRecords: true}, offlineModel{log: reduceLog}, stale},
 		{"only the removal of the option waits", bug{noRecords: true}, offlineModel{log: unsetLog}, stale},
 		{"a report without a ticket", bug{noTicket: true}, offlineModel{log: setvalLog, restarts: true}, stale},
 		{"a lease without a ticket", bug{grantNoTicket: true}, offlineModel{log: setvalLog, timed: true}, prolonged},
 		{"a lease below Latest", bug{belowLatest: true}, offlineModel{log: setvalLog}, stale},
-		{"a lease below Latest, used after catching up", bug{belowLatest: true}, offlineModel{log: setvalLog, replyIndex: true, timed: true}, prolonged},
-		{"a lease confirmed in a later term", bug{anyTerm: true}, offlineModel{log: setvalLog, replyIndex: true, failovers: 2, zombies: true}, stale},
-		{"a lease from a deposed leader", bug{grantUnchecked: true}, offlineModel{log: setvalLog, failovers: 1, zombies: true}, stale},
-		{"a wait on a deposed leader", bug{waitUnchecked: true}, offlineModel{log: setvalLog, failovers: 1, zombies: true}, stale},
+		{"a lease below Latest, used after catching up", bug{belowLatest: true},
+			offlineModel{log: setvalLog, replyIndex: true, timed: true}, prolonged},
+		{"a lease confirmed in a later term", bug{anyTerm: true},
+			offlineModel{log: setvalLog, replyIndex: true, failovers: 2, zombies: true}, stale},
+		{"a lease from a deposed leader", bug{grantUnchecked: true},
+			offlineModel{log: setvalLog, failovers: 1, zombies: true}, stale},
+		{"a wait on a deposed leader", bug{waitUnchecked: true},
+			offlineModel{log: setvalLog, failovers: 1, zombies: true}, stale},
 		{"a wait before the change is applied", bug{waitUnapplied: true}, offlineModel{log: setvalLog}, stale},
 		{"a wait ends when its record is replaced", bug{ownRecord: true}, offlineModel{log: twiceLog}, stale},
 		{"a new node reports for a removed member", bug{sharedID: true}, offlineModel{log: rejoinLog}, stale},
 		{"a removed member is admitted again", bug{removalNotLast: true}, offlineModel{log: rejoinLog}, stale},
 		{"a lease counted from the reply", bug{fromReply: true}, offlineModel{log: setvalLog}, stale},
-		{"a lease used after its release", bug{serveAfterLeave: true}, offlineModel{log: setvalLog, restarts: true}, stale},
+		{"a lease used after its release", bug{serveAfterLeave: true},
+			offlineModel{log: setvalLog, restarts: true}, stale},
 		{"clocks drift by more than 10 percent", bug{excessiveDrift: true}, offlineModel{log: setvalLog}, stale},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -289,7 +289,8 @@ func (m *offlineModel) add(s offlineState, what string, args ...any) {
 	if m.timed {
 		change := m.at[s.leaders[s.current()].applied].change
 		period := s.record(change)
-		if time.Duration(s.waited)*m.leaderTick() >= period.duration()*5/4 && m.lags(&s, s.current(), uint64(change), period) {
+		if time.Duration(s.waited)*m.leaderTick() >= period.duration()*5/4 &&
+			m.lags(&s, s.current(), uint64(change), period) {
 			x.violation = "the wait is prolonged"
 		}
 	}

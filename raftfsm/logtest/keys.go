@@ -43,7 +43,10 @@ func (g *Generator) keyCommand() engine.Command {
 			{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: 22, TimeEpoch: -5}},
 			{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: g.seed()}},
 		}[g.rng.IntN(5)]
-		return &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.PutSequence{Sequence: seq, Expect: seq.Version}}}
+		return &engine.Commit{
+			Database: engine.PostgresDatabase,
+			Writes:   []engine.Write{&engine.PutSequence{Sequence: seq, Expect: seq.Version}},
+		}
 	case x < 18:
 		return &engine.Tick{}
 	case x < 45:
@@ -85,7 +88,10 @@ func (g *Generator) changeKeys(tx *engine.Tx, seq *engine.Sequence) {
 	case 1:
 		_ = tx.LoadRequest(seq, g.key(), fmt.Sprint(g.rng.IntN(3)), seq.Params.Start, false)
 	case 2:
-		for key, v := range g.store.Counters(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: seq.OID}).All {
+		for key, v := range g.store.Counters(engine.SequenceID{
+			Database: engine.PostgresDatabase,
+			Sequence: seq.OID,
+		}).All {
 			if g.rng.IntN(2) == 0 {
 				_ = tx.DeleteKey(seq, key, v+int64(g.rng.IntN(200)/199))
 			}

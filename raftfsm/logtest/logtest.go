@@ -99,7 +99,11 @@ func (g *Generator) command() engine.Command {
 		c := &engine.Reserve{}
 		for range 1 + g.rng.IntN(4) {
 			id := g.pick(known)
-			c.Items = append(c.Items, engine.ReserveItem{ID: id, Epoch: g.epoch(id), Count: g.rng.Uint64N(1 << g.rng.IntN(63))})
+			c.Items = append(c.Items, engine.ReserveItem{
+				ID:    id,
+				Epoch: g.epoch(id),
+				Count: g.rng.Uint64N(1 << g.rng.IntN(63)),
+			})
 		}
 		return c
 	}
@@ -152,7 +156,12 @@ func (g *Generator) value() int64 {
 }
 
 func (g *Generator) params() sequence.Params {
-	p := sequence.Params{Type: sequence.Type(1 + g.rng.IntN(3)), Increment: 1 + g.rng.Int64N(9), Cache: 1 + g.rng.Int64N(50), Cycle: g.rng.IntN(3) == 0}
+	p := sequence.Params{
+		Type:      sequence.Type(1 + g.rng.IntN(3)),
+		Increment: 1 + g.rng.Int64N(9),
+		Cache:     1 + g.rng.Int64N(50),
+		Cycle:     g.rng.IntN(3) == 0,
+	}
 	p.Min = p.Type.Min()
 	p.Max = p.Type.Max()
 	if g.rng.IntN(2) == 0 {

@@ -88,7 +88,12 @@ func (g *Generator) acl() acl.ACL {
 	a := acl.ACL{}
 	for range g.rng.IntN(3) {
 		held := acl.Privileges(g.rng.IntN(1 << 14))
-		a = append(a, acl.Item{Grantee: g.role(), Grantor: g.role(), Granted: held, Option: held & acl.Privileges(g.rng.IntN(1<<14))})
+		a = append(a, acl.Item{
+			Grantee: g.role(),
+			Grantor: g.role(),
+			Granted: held,
+			Option:  held & acl.Privileges(g.rng.IntN(1<<14)),
+		})
 	}
 
 	return a
@@ -157,7 +162,14 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 
 	case *engine.Table:
 		if g.rng.IntN(2) == 0 {
-			return &engine.Index{OID: g.oid(), Schema: r.Schema, Name: name, Table: r.OID, Method: "btree", Columns: []engine.IndexColumn{{Number: 1}}}
+			return &engine.Index{
+				OID:     g.oid(),
+				Schema:  r.Schema,
+				Name:    name,
+				Table:   r.OID,
+				Method:  "btree",
+				Columns: []engine.IndexColumn{{Number: 1}},
+			}
 		}
 		next := r.Clone()
 		next.Columns = append(next.Columns, engine.Column{Name: name, Type: 23, Typmod: -1, ACL: g.acl()})
@@ -183,14 +195,24 @@ func (g *Generator) table(db *engine.Database, name string, known []engine.Relat
 	}
 
 	if i := slices.IndexFunc(known, func(r engine.Relation) bool { return r.Kind() == engine.KindSequence }); i >= 0 {
-		t.Columns[0].Default = &engine.Default{OID: g.oid(), Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{known[i].Key().OID}}
+		t.Columns[0].Default = &engine.Default{
+			OID:       g.oid(),
+			Pieces:    []string{"nextval(", ")"},
+			Sequences: []engine.OID{known[i].Key().OID},
+		}
 		if t.OID%3 == 0 {
 			on := known[len(known)-1].Key().OID
 			t.View = &engine.View{
-				Rule:     t.OID,
-				Query:    "TABLE t",
-				Uses:     []engine.Use{{Ref: engine.TableRef(on, 0)}},
-				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: on, Value: "public", Columns: []string{"id"}}},
+				Rule:  t.OID,
+				Query: "TABLE t",
+				Uses:  []engine.Use{{Ref: engine.TableRef(on, 0)}},
+				Bindings: []engine.Binding{{
+					Kind:    engine.BindRelation,
+					Written: "t",
+					OID:     on,
+					Value:   "public",
+					Columns: []string{"id"},
+				}},
 			}
 		}
 	}

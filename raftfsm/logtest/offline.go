@@ -25,7 +25,9 @@ func (g *Generator) offlineCommand() engine.Command {
 		put.Sequence.Name = fmt.Sprintf("sequence %d", g.rng.IntN(6)) // Few names, so that they are reused.
 	default:
 		put.Sequence.Order = engine.OrderNode
-		put.Sequence.Options = []*engine.LabelOptions{nil, {Offline: engine.MinOffline}, {Offline: 30}, {Offline: engine.MaxOffline}}[g.rng.IntN(4)]
+		put.Sequence.Options = []*engine.LabelOptions{
+			nil, {Offline: engine.MinOffline}, {Offline: 30}, {Offline: engine.MaxOffline},
+		}[g.rng.IntN(4)]
 		if g.rng.IntN(2) == 0 {
 			put.Move = engine.MoveNone
 		}

@@ -76,7 +76,10 @@ func TestUnsafeCommandsAreRejected(t *testing.T) {
 		larger.Params.Increment = 2
 
 		for name, c := range map[string]engine.Command{
-			"no epoch":      &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.PutSequence{Sequence: larger, Expect: def.Version}}},
+			"no epoch": &engine.Commit{
+				Database: id.Database,
+				Writes:   []engine.Write{&engine.PutSequence{Sequence: larger, Expect: def.Version}},
+			},
 			"outdated read": &engine.SetVal{ID: id, State: read.State, Seen: read.Serial},
 		} {
 			r, err := n.Propose(t.Context(), c)

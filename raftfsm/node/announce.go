@@ -50,8 +50,10 @@ func (n *Node) announce() {
 		failures++
 		if old := n.addressOf(n.identity.Node); failures == announceWarnAfter && old != "" && old != n.self().Addr {
 			cause, remedy := n.addressConflict()
-			n.config.Logger.Warn("the cluster has not recorded this node's new address", "old_address", old, "error", cmp.Or(cause, err.Error()),
-				"remedy", cmp.Or(remedy, "restart this node at its old address, and move it only while the other voters have a quorum"))
+			n.config.Logger.Warn("the cluster has not recorded this node's new address",
+				"old_address", old, "error", cmp.Or(cause, err.Error()),
+				"remedy", cmp.Or(remedy,
+					"restart this node at its old address, and move it only while the other voters have a quorum"))
 		}
 	}
 }
@@ -69,7 +71,8 @@ func (n *Node) addressConflict() (cause, remedy string) {
 		if string(x.Address) == addr && string(x.ID) != n.identity.Node {
 			other := peer.NameOf(string(x.ID))
 			return fmt.Sprintf("this node runs at %s, which the cluster has on record for node %q", addr, other),
-				fmt.Sprintf("restart this node at %s, and if the two have swapped their addresses, restart node %q at %s", recorded, other, addr)
+				fmt.Sprintf("restart this node at %s, and if the two have swapped their addresses, restart node %q at %s",
+					recorded, other, addr)
 		}
 	}
 
@@ -142,12 +145,14 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	servers := n.servers() // A name is not enough here, or a replaced data directory could displace its successor.
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == r.ID })
 	if i < 0 {
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q with this data directory", peer.NameOf(r.ID))
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q with this data directory",
+			peer.NameOf(r.ID))
 	}
 
 	for _, x := range servers {
 		if string(x.Address) == r.Addr && string(x.ID) != r.ID {
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", peer.NameOf(string(x.ID)), r.Addr).
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s",
+				peer.NameOf(string(x.ID)), r.Addr).
 				WithHint("If that node now has a different address, start it first, so that the cluster learns its new address.")
 		}
 	}
@@ -157,9 +162,11 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	}
 
 	if string(servers[i].Address) != r.Addr {
-		n.config.Logger.Info("member address changed", "node", r.ID, "old_address", servers[i].Address, "new_address", r.Addr)
+		n.config.Logger.Info("member address changed",
+			"node", r.ID, "old_address", servers[i].Address, "new_address", r.Addr)
 		if err := n.await(func() error { return n.readdress(servers[i], r.Addr) }, n.life.leaving()); err != nil {
-			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %s to %s: %w", n.name(r.ID), r.Addr, err)
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %s to %s: %w",
+				n.name(r.ID), r.Addr, err)
 		}
 	}
 
@@ -190,14 +197,17 @@ func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error 
 	status, err := n.config.Peer.Admin(addr).StatusHere(ask)
 	switch {
 	case err != nil:
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", peer.NameOf(id), addr, err).
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w",
+			peer.NameOf(id), addr, err).
 			WithHint("Check the address that the node advertises.")
 	case status.Node != id:
 		n.config.Peer.Client(addr, peer.StreamAdmin).Disconnect() // The address may be correct at the next attempt.
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s", addr, peer.WrongNode(status.Node, id)).
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s",
+			addr, peer.WrongNode(status.Node, id)).
 			WithHint("Check the DNS record or the proxy of this address, and --cluster-advertise on both nodes.")
 	case cluster != "" && status.ClusterID != cluster:
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster", peer.NameOf(id), addr)
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster",
+			peer.NameOf(id), addr)
 	}
 
 	return nil

@@ -198,7 +198,9 @@ func (w *leadershipWatcher) checkArchive() bool {
 	}
 
 	answers, _, _ := w.n.askVoters(context.Background())
-	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return !better(s.Archive) || w.n.lacksEntriesOf(s) })
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool {
+		return !better(s.Archive) || w.n.lacksEntriesOf(s)
+	})
 	return w.transfer("this node cannot use the archive: transferring leadership", answers)
 }
 

@@ -43,7 +43,8 @@ func TestHintLeadsBackFromOutdatedArchive(t *testing.T) {
 		for _, first := range testskip.Cases(t, []int{0}, []int{0, 1, 2}) {
 			withArchive(t, func(t *testing.T, x archivedCluster) {
 				time.Sleep(3 * time.Second)
-				primary, drill := &memstore.Faulty{Store: x.store}, &memstore.Faulty{Store: x.store.Copy("drill").Promote()}
+				primary, drill := &memstore.Faulty{Store: x.store},
+					&memstore.Faulty{Store: x.store.Copy("drill").Promote()}
 				x.roll(x.nodes, func() archive.Store { return memstore.Group{primary, drill} })
 
 				primary.Down.Store(true)

@@ -19,7 +19,8 @@ import (
 // usedStore returns the archive of a lost cluster.
 func usedStore(t *testing.T, c *testCluster) *memstore.Store {
 	store := memstore.New("here")
-	must(t, open(t, Config{Ephemeral: true, Seams: c.config.Seams, Archive: archive.Options{Store: store}}).Close(t.Context()))
+	must(t, open(t, Config{Ephemeral: true, Seams: c.config.Seams, Archive: archive.Options{Store: store}}).
+		Close(t.Context()))
 	return store
 }
 
@@ -63,25 +64,52 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 		outage  bool   // The leader cannot reach PostgreSQL either.
 		unready string // Empty if the node must be ready.
 	}{
-		"another name":           {store: func(x archivedCluster) archive.Store { return link(x.store, "pooler", false) }},
-		"another name in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "moved", false) }, outage: true},
+		"another name": {store: func(x archivedCluster) archive.Store {
+			return link(x.store, "pooler", false)
+		}},
+		"another name in outage": {
+			store:  func(x archivedCluster) archive.Store { return link(x.store, "moved", false) },
+			outage: true,
+		},
 		"a standby too": {store: func(x archivedCluster) archive.Store {
 			return memstore.Group{{Store: x.store.Copy("standby").Demote()}, {Store: x.store}}
 		}},
-		"unreachable in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }, outage: true},
-		"hanging in outage":     {store: func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} }, outage: true},
-		"rejected like all":     {store: func(x archivedCluster) archive.Store { return rejecting(x.store) }, outage: true},
+		"unreachable in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) },
+			outage: true},
+		"hanging in outage": {
+			store:  func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} },
+			outage: true,
+		},
+		"rejected like all": {store: func(x archivedCluster) archive.Store { return rejecting(x.store) },
+			outage: true},
 
-		"none":           {store: func(archivedCluster) archive.Store { return nil }, unready: "has no --archive"},
-		"unreachable":    {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }, unready: "connection refused"},
-		"hanging":        {store: func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} }, unready: "is checking"},
-		"typo":           {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) }, unready: "connection refused"},
-		"typo in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) }, outage: true, unready: "connection refused"},
-		"password":       {store: func(x archivedCluster) archive.Store { return rejecting(x.store) }, unready: "wrong password"},
-		"empty":          {store: func(archivedCluster) archive.Store { return memstore.New("here") }, unready: "is empty"},
-		"used":           {store: func(x archivedCluster) archive.Store { return usedStore(x.t, x.testCluster) }, unready: "another cluster"},
-		"clone":          {store: func(x archivedCluster) archive.Store { return x.store.Copy("clone").Promote() }, unready: "outdated copy"},
-		"only a standby": {store: func(x archivedCluster) archive.Store { return memstore.Group{{Store: x.store.Copy("b").Demote()}} }, unready: "could not read"},
+		"none": {store: func(archivedCluster) archive.Store { return nil }, unready: "has no --archive"},
+		"unreachable": {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) },
+			unready: "connection refused"},
+		"hanging": {
+			store: func(x archivedCluster) archive.Store {
+				return &memstore.Faulty{Store: x.store, Delay: time.Hour}
+			},
+			unready: "is checking",
+		},
+		"typo": {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) },
+			unready: "connection refused"},
+		"typo in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) },
+			outage: true, unready: "connection refused"},
+		"password": {store: func(x archivedCluster) archive.Store { return rejecting(x.store) },
+			unready: "wrong password"},
+		"empty": {store: func(archivedCluster) archive.Store { return memstore.New("here") },
+			unready: "is empty"},
+		"used": {store: func(x archivedCluster) archive.Store { return usedStore(x.t, x.testCluster) },
+			unready: "another cluster"},
+		"clone": {store: func(x archivedCluster) archive.Store { return x.store.Copy("clone").Promote() },
+			unready: "outdated copy"},
+		"only a standby": {
+			store: func(x archivedCluster) archive.Store {
+				return memstore.Group{{Store: x.store.Copy("b").Demote()}}
+			},
+			unready: "could not read",
+		},
 	}) {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, x archivedCluster) {
@@ -205,7 +233,10 @@ func wantNoStart(m *testNode, logged string) {
 }
 
 func TestEmptyNodeJoinsNoUnrelatedCluster(t *testing.T) {
-	for logged, down := range map[string]bool{"#restore-procedure": false, "before it knows that its own is unused": true} {
+	for logged, down := range map[string]bool{
+		"#restore-procedure":                     false,
+		"before it knows that its own is unused": true,
+	} {
 		inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
 			x := archivedCluster{c.start(1), usedStore(t, c)}
 			m := c.add()
@@ -257,7 +288,11 @@ func (x archivedCluster) supersede() (leader *testNode) {
 	x.setDown(true, x.nodes...)
 	_, err := n.Admin().Detach(t.Context())
 	must(t, err)
-	other := open(t, Config{Ephemeral: true, Seams: x.config.Seams, Archive: archive.Options{Store: x.store, Restore: n.ClusterID()}})
+	other := open(t, Config{
+		Ephemeral: true,
+		Seams:     x.config.Seams,
+		Archive:   archive.Options{Store: x.store, Restore: n.ClusterID()},
+	})
 	must(t, other.Close(t.Context()))
 	x.setDown(false, x.nodes...)
 	time.Sleep(10 * time.Second)

@@ -38,7 +38,9 @@ func withArchive(t *testing.T, test func(*testing.T, archivedCluster)) {
 			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), m.name))
 		}
 
-		eventually(t, "attached", func() bool { return x.leader().node.Load().ArchiveStatus().State == peer.ArchiveAttached })
+		eventually(t, "attached", func() bool {
+			return x.leader().node.Load().ArchiveStatus().State == peer.ArchiveAttached
+		})
 		test(t, x)
 	})
 }
@@ -153,7 +155,8 @@ func TestArchiveIsNeededAfterAllNodesRestart(t *testing.T) {
 
 		time.Sleep(10 * time.Second)
 		for _, n := range x.running() {
-			if n.Serving() || n.Health().Reason != peer.ReasonArchive || !strings.Contains(n.Health().Detail, "seqd cluster detach") {
+			if n.Serving() || n.Health().Reason != peer.ReasonArchive ||
+				!strings.Contains(n.Health().Detail, "seqd cluster detach") {
 				t.Fatalf("serving: %t, %+v", n.Serving(), n.Health())
 			}
 		}
@@ -279,7 +282,11 @@ func TestArchiveRestoreNamesNodeWithData(t *testing.T) {
 func TestArchiveFencesServingCluster(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		x.setDown(true, x.nodes...)
-		open(t, Config{Ephemeral: true, Seams: x.config.Seams, Archive: archive.Options{Store: x.store, Restore: x.running()[0].ClusterID()}})
+		open(t, Config{
+			Ephemeral: true,
+			Seams:     x.config.Seams,
+			Archive:   archive.Options{Store: x.store, Restore: x.running()[0].ClusterID()},
+		})
 		x.setDown(false, x.nodes...)
 		time.Sleep(3 * time.Second)
 
@@ -324,7 +331,8 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 			time.Sleep(15 * time.Second)
 
 			n := third.node.Load()
-			if n.Serving() == revert || revert != strings.Contains(n.Health().Detail, "was reverted") || (!revert && next(t, n.Sequence(id)) <= last) {
+			if n.Serving() == revert || revert != strings.Contains(n.Health().Detail, "was reverted") ||
+				(!revert && next(t, n.Sequence(id)) <= last) {
 				t.Errorf("reverted: %t, serving: %t, %+v", revert, n.Serving(), n.Health())
 			}
 		})
@@ -375,7 +383,10 @@ func TestArchiveOutageWithRevertedLeader(t *testing.T) {
 // The leader's Raft loop stands still, as in a paused process, and finds fresh responses when it continues. After a
 // long pause, these could come from voters that have followed another leader and were then reverted.
 func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
-	for pause, stays := range map[time.Duration]bool{defaultTiming.Election: true, defaultTiming.Election * 21 / 10: false} {
+	for pause, stays := range map[time.Duration]bool{
+		defaultTiming.Election:           true,
+		defaultTiming.Election * 21 / 10: false,
+	} {
 		withArchive(t, func(t *testing.T, x archivedCluster) {
 			leader := x.leader()
 			n := leader.node.Load()

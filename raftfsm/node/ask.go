@@ -51,7 +51,9 @@ func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.St
 
 // askStatuses asks the given members for their status, all at once. A member's status is empty if its request has
 // failed. Its failure is nil unless that has happened before the timeout, as it does for a process that has exited.
-func (n *Node) askStatuses(ctx context.Context, members []raft.Server, timeout time.Duration) (statuses []peer.Status, failures []error) {
+func (n *Node) askStatuses(
+	ctx context.Context, members []raft.Server, timeout time.Duration,
+) (statuses []peer.Status, failures []error) {
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()

@@ -20,7 +20,9 @@ import (
 //
 // The cache lease takes effect once the requesting node has applied the log up to the returned index. The lease is
 // counted from when the request was sent, and lasts slightly less than the returned duration (see lease.UsableFor).
-func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
+func (n *Node) IssueCacheLease(
+	ctx context.Context, gateway, applied uint64,
+) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
 
 	// Register the cache lease before doing anything else. The order matters for two later steps:

@@ -106,7 +106,8 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 
 		cached = block.First != block.Last
 		if epoch < before {
-			found := fmt.Sprintf("%s handed out a value of epoch %d after setval %d was acknowledged", m.name, epoch, before)
+			found := fmt.Sprintf("%s handed out a value of epoch %d after setval %d was acknowledged",
+				m.name, epoch, before)
 			c.stale.CompareAndSwap(nil, &found)
 		}
 
@@ -139,7 +140,8 @@ func (c *cachers) set(ctx context.Context, m *testNode) {
 
 func (c *cachers) report(what string) {
 	c.cluster.t.Helper()
-	c.cluster.t.Logf("%s: %d values, %d setvals, the slowest took %v", what, c.values.Load(), c.sets.Load(), time.Duration(c.slowest.Load()))
+	c.cluster.t.Logf("%s: %d values, %d setvals, the slowest took %v",
+		what, c.values.Load(), c.sets.Load(), time.Duration(c.slowest.Load()))
 }
 
 func TestSetvalInvalidatesCachedValues(t *testing.T) {
@@ -178,7 +180,9 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 		x.cuts.Clear()
 		time.Sleep(500 * time.Millisecond)
-		eventually(t, "10 setvals and 1000 values", func() bool { return c.sets.Load() >= 10 && c.values.Load() >= 1000 })
+		eventually(t, "10 setvals and 1000 values", func() bool {
+			return c.sets.Load() >= 10 && c.values.Load() >= 1000
+		})
 		c.end()
 		c.report("the leader is cut off")
 

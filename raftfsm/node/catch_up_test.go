@@ -26,7 +26,9 @@ type entryLimit struct {
 	last *atomic.Uint64
 }
 
-func (l entryLimit) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (l entryLimit) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	if last := l.last.Load(); id == "A" && a.PrevLogEntry <= last && a.PrevLogEntry+uint64(len(a.Entries)) > last {
 		return errors.New("dropped")
 	}
@@ -50,7 +52,10 @@ func withRejoinTrial(t *testing.T, test func(*testing.T, *rejoinTrial, *testNode
 	x.last.Store(math.MaxUint64)
 	limit := func(t transport.Network) transport.Network { return entryLimit{t, &x.last} }
 
-	inVirtualTime(t, Config{Timing: defaultTiming, Seams: seams.Node{WrapNetwork: limit}}, func(t *testing.T, cluster *testCluster) {
+	inVirtualTime(t, Config{
+		Timing: defaultTiming,
+		Seams:  seams.Node{WrapNetwork: limit},
+	}, func(t *testing.T, cluster *testCluster) {
 		x.testCluster = cluster.start(1)
 		a := x.nodes[0]
 		x.id = create(t, a.node.Load(), "s", nil)
@@ -93,7 +98,12 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			header := leader.trans.Header("A", raft.ServerAddress(a.addr))
 			to := raft.ServerAddress(a.addr)
 			var vote raft.RequestVoteResponse
-			_ = leader.trans.RequestVote("A", to, &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LastLogTerm: term, LeadershipTransfer: true}, &vote)
+			_ = leader.trans.RequestVote("A", to, &raft.RequestVoteRequest{
+				RPCHeader:          header,
+				Term:               term + 1,
+				LastLogTerm:        term,
+				LeadershipTransfer: true,
+			}, &vote)
 			_ = leader.trans.TimeoutNow("A", to, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 			time.Sleep(time.Second)
 
@@ -101,7 +111,8 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 				t.Errorf("%s: voted: %v; status %+v, want the old members in term %d", run, vote.Granted, s, term)
 			}
 			if applied := x.status(a).Applied; applied != 0 && applied+maxPromotionLag >= leader.Applied() {
-				t.Errorf("%s: the node reports the index %d, at which a leader of an earlier release would promote it", run, applied)
+				t.Errorf("%s: the node reports the index %d, at which a leader of an earlier release would promote it",
+					run, applied)
 			}
 			if voters := leader.otherVoters(); len(voters) != 1 {
 				t.Errorf("%s: the leader counts on the voters %v", run, voters)
@@ -130,7 +141,8 @@ func TestUnfinishedJoinDoesNotRunAlone(t *testing.T) {
 		if err := a.open(3 * time.Second); err == nil {
 			t.Fatal("the join was not interrupted")
 		}
-		if _, err := Open(t.Context(), Config{DataDir: a.config.DataDir}); err == nil || !strings.Contains(err.Error(), "has not finished joining") {
+		if _, err := Open(t.Context(), Config{DataDir: a.config.DataDir}); err == nil ||
+			!strings.Contains(err.Error(), "has not finished joining") {
 			t.Fatalf("start without a cluster port: %v", err)
 		}
 

@@ -60,7 +60,8 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 		full := x.ranAlone(true)
 		full.config.Join = to
 		if err := full.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "empty data directory") {
-			t.Errorf("joining with a node that holds data: got %v, want an error that asks for an empty data directory", err)
+			t.Errorf("joining with a node that holds data: got %v, want an error that asks for an empty data directory",
+				err)
 		}
 
 		full.config.Join = nil

@@ -66,7 +66,11 @@ func TestLongDefinitionsGoInChunks(t *testing.T) {
 	text := strings.Repeat("x", chunkObjectBytes*2/3)
 	for i := range comments {
 		id := create(t, n, fmt.Sprint("s", i), nil)
-		c.Writes = append(c.Writes, &engine.Put{Object: &engine.Comment{Class: engine.ClassRelation, OID: id.Sequence, Text: text}})
+		c.Writes = append(c.Writes, &engine.Put{Object: &engine.Comment{
+			Class: engine.ClassRelation,
+			OID:   id.Sequence,
+			Text:  text,
+		}})
 	}
 
 	before := n.raft.LastIndex()

@@ -266,9 +266,11 @@ func (n *Node) YieldError() *sqlstate.Error {
 		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
 	}
 
-	return sqlstate.Errorf(sqlstate.CannotConnectNow, "this node does not serve clients, because it runs at the address of a member of another cluster, "+
-		"and both could return the same values: it was called by %s", n.config.Claim.caller()).
-		WithHint("%s To keep this node separate instead, stop that cluster or remove this address from it (seqd cluster remove). Then %s.", rejoin, n.releaseAdvice())
+	return sqlstate.Errorf(sqlstate.CannotConnectNow,
+		"this node does not serve clients, because it runs at the address of a member of another cluster, "+
+			"and both could return the same values: it was called by %s", n.config.Claim.caller()).
+		WithHint("%s To keep this node separate instead, stop that cluster or remove this address from it (seqd cluster remove). Then %s.",
+			rejoin, n.releaseAdvice())
 }
 
 // releaseAdvice tells the operator how to make the node forget its claim.
@@ -284,10 +286,12 @@ func (n *Node) stayStopped(ctx context.Context) error {
 	e := n.YieldError()
 	why := e.Message + ". " + e.Hint
 	if proof := n.config.Claim.lost.Load(); proof != nil {
-		n.config.Logger.Error("not serving: the cluster has lost commits", "detail", *proof, "effect", "values may repeat", "remedy", e.Hint)
+		n.config.Logger.Error("not serving: the cluster has lost commits",
+			"detail", *proof, "effect", "values may repeat", "remedy", e.Hint)
 	} else {
 		n.startup.refusal.Store(&why)
-		n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
+		n.config.Logger.Error("not serving: another cluster has a member at this address",
+			"caller", n.config.Claim.caller(), "remedy", e.Hint)
 	}
 
 	if n.config.Waiting != nil {

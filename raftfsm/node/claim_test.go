@@ -68,7 +68,11 @@ func TestEmptiedNodeRejoins(t *testing.T) {
 			}
 
 			// A late copy of the request must not remove the node again.
-			_, err := x.handOverFrom(m).Admin().Join(t.Context(), peer.JoinRequest{ID: m.id(), Addr: m.addr, Version: m.config.maxFormat()})
+			_, err := x.handOverFrom(m).Admin().Join(t.Context(), peer.JoinRequest{
+				ID:      m.id(),
+				Addr:    m.addr,
+				Version: m.config.maxFormat(),
+			})
 			if err == nil || !strings.Contains(err.Error(), "already a member") {
 				t.Errorf("a repeated join request returned %v, want an error that the node is a member", err)
 			}
@@ -178,7 +182,8 @@ func TestLeftoverNodeStopsNoCluster(t *testing.T) {
 
 				// A leader that was paused sends heartbeats until it notices that it has no quorum.
 				for range 5 {
-					_ = c.node.Load().trans.Network.AppendEntries("A", raft.ServerAddress(a.addr), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+					_ = c.node.Load().trans.Network.AppendEntries("A", raft.ServerAddress(a.addr),
+						&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
 					time.Sleep(fastTiming.Election / 5)
 				}
 

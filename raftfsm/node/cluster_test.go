@@ -25,11 +25,21 @@ import (
 )
 
 // fastTiming uses short timeouts to keep tests short. In real time, a busy machine can depose a leader that uses it.
-var fastTiming = Timing{Election: 250 * time.Millisecond, Commit: 25 * time.Millisecond, Lease: 600 * time.Millisecond, Renew: 120 * time.Millisecond}
+var fastTiming = Timing{
+	Election: 250 * time.Millisecond,
+	Commit:   25 * time.Millisecond,
+	Lease:    600 * time.Millisecond,
+	Renew:    120 * time.Millisecond,
+}
 
 // stableTiming uses timeouts long enough that the leader survives CPU starvation. Tests that check for gaps need
 // it, because with fastTiming a busy machine can depose the leader, which skips its reserved values.
-var stableTiming = Timing{Election: 2 * time.Second, Commit: 25 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
+var stableTiming = Timing{
+	Election: 2 * time.Second,
+	Commit:   25 * time.Millisecond,
+	Lease:    5 * time.Second,
+	Renew:    500 * time.Millisecond,
+}
 
 // testCluster is a cluster of nodes in this process, with data directories. See newTestCluster and
 // inVirtualTime.

@@ -22,7 +22,11 @@ func rewriteComment(t *testing.T, n *Node, times, size int) {
 	for range times {
 		_, _ = rand.Read(text)
 		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
-		err := tx.SetComment(&engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: hex.EncodeToString(text)})
+		err := tx.SetComment(&engine.Comment{
+			Class: engine.ClassSchema,
+			OID:   engine.PublicNamespace,
+			Text:  hex.EncodeToString(text),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +86,9 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 			late := x.add()
 			late.config.Join = []string{leader.addr}
 			late.start()
-			eventually(t, "the same state", func() bool { return bytes.Equal(content(t, late.node.Load()), content(t, n)) })
+			eventually(t, "the same state", func() bool {
+				return bytes.Equal(content(t, late.node.Load()), content(t, n))
+			})
 		})
 	})
 }

@@ -41,7 +41,10 @@ func (r replica) LastIndex() (uint64, error)            { return r.n.raftLog.Las
 
 func (r replica) Handled() (last containment.EntryID, snapshot uint64) {
 	number := raftStats(r.n.raft.Stats()).number
-	return containment.EntryID{Index: number("last_log_index"), Term: number("last_log_term")}, number("last_snapshot_index")
+	return containment.EntryID{
+		Index: number("last_log_index"),
+		Term:  number("last_log_term"),
+	}, number("last_snapshot_index")
 }
 
 func (r replica) CommitTerm() uint64 {
@@ -62,7 +65,8 @@ var errUnconfirmed = errors.New("no quorum has confirmed this node's data")
 // confirmState waits until a quorum has confirmed this leader's state, and reports whether it has. If not, the node steps
 // down, because another one may reach more voters or have the right state.
 func (n *Node) confirmState(barrier containment.EntryID) bool {
-	ctx, cancel := context.WithTimeoutCause(untilClosed(n.life.leaving()), resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)
+	ctx, cancel := context.WithTimeoutCause(untilClosed(n.life.leaving()),
+		resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)
 	defer cancel()
 
 	err := n.guard.Confirm(ctx, barrier)

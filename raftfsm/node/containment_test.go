@@ -186,7 +186,8 @@ func TestWrongLeaderIsOutvoted(t *testing.T) {
 		go func(a *Node) { _ = a.Admin().Transfer(t.Context(), "B") }(x.a.node.Load())
 		x.wait(fastTiming.Election, x.b)
 		h := x.b.node.Load().Health()
-		if !strings.Contains(h.Detail, "that of a quorum") || (!x.a.node.Load().Serving() && !x.c.node.Load().Serving()) {
+		if !strings.Contains(h.Detail, "that of a quorum") ||
+			(!x.a.node.Load().Serving() && !x.c.node.Load().Serving()) {
 			t.Errorf("no node has taken over within an election timeout; B: %+v\n%s", h, x.log)
 		}
 		x.allocate()
@@ -296,7 +297,9 @@ type otherMembers struct {
 	armed *atomic.Bool
 }
 
-func (x otherMembers) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (x otherMembers) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	sent := *a
 	sent.Entries = slices.Clone(a.Entries)
 	for i, l := range a.Entries {

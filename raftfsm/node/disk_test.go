@@ -130,8 +130,11 @@ func TestDiskFull(t *testing.T) {
 // A full disk is recognized even when bolt formats the system error into a string.
 func TestDiskFullWhileReserving(t *testing.T) {
 	t.Parallel()
-	for _, full := range []error{syscall.ENOSPC, fmt.Errorf("file resize error: %s", &os.PathError{Op: "truncate", Path: "raft.db", Err: syscall.ENOSPC}),
-		fmt.Errorf("file sync error: %s", syscall.EDQUOT)} {
+	for _, full := range []error{
+		syscall.ENOSPC,
+		fmt.Errorf("file resize error: %s", &os.PathError{Op: "truncate", Path: "raft.db", Err: syscall.ENOSPC}),
+		fmt.Errorf("file sync error: %s", syscall.EDQUOT),
+	} {
 		t.Run(full.Error(), func(t *testing.T) { diskFullWhileReserving(t, full) })
 	}
 }
@@ -206,7 +209,10 @@ func TestLowDiskSpaceGuard(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	var log logBuffer
-	n, _, id := faultyNode(t, Config{Logger: log.logger(), FreeSpace: func() (uint64, uint64, error) { return free.Load(), 1 << 41, nil }})
+	n, _, id := faultyNode(t, Config{
+		Logger:    log.logger(),
+		FreeSpace: func() (uint64, uint64, error) { return free.Load(), 1 << 41, nil },
+	})
 	s := n.Sequence(id)
 	free.Store(reserve - 1)
 	time.Sleep(200 * time.Millisecond)
@@ -252,7 +258,11 @@ func TestSmallDisk(t *testing.T) {
 	}()
 
 	for _, guarded := range []bool{true, false} {
-		c := Config{DataDir: filepath.Join(dir, fmt.Sprint(guarded)), PrelogMax: DefaultPrelogMax, Fatal: func(err error) { t.Error("fatal:", err) }}
+		c := Config{
+			DataDir:   filepath.Join(dir, fmt.Sprint(guarded)),
+			PrelogMax: DefaultPrelogMax,
+			Fatal:     func(err error) { t.Error("fatal:", err) },
+		}
 		if !guarded {
 			c.FreeSpace = func() (uint64, uint64, error) { return 1, 1, nil }
 		}

@@ -43,7 +43,8 @@ func TestRepeatedLeaderCrashes(t *testing.T) {
 			t.Error(v)
 		}
 
-		t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, fastTiming.Election, fastTiming.Lease)
+		t.Logf("%d values; without a leader for %v with election timeout %v and lease %v",
+			len(d.list), took, fastTiming.Election, fastTiming.Lease)
 	})
 }
 
@@ -241,7 +242,11 @@ func TestFullClusterRestart(t *testing.T) {
 // TestJoinFromSnapshot checks that a new node can join through a follower and become a voter after the log has been
 // compacted.
 func TestJoinFromSnapshot(t *testing.T) {
-	inVirtualTime(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}, func(t *testing.T, x *testCluster) {
+	inVirtualTime(t, Config{
+		TrailingLogs:      10,
+		SnapshotThreshold: 20,
+		SnapshotInterval:  20 * time.Millisecond,
+	}, func(t *testing.T, x *testCluster) {
 		x.start(2)
 		leader := x.leader()
 		n := leader.node.Load()

@@ -62,14 +62,17 @@ func (n *Node) commonFormat() (common uint64, err error) {
 
 		switch {
 		case failed != nil:
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %s: %w", n.name(string(x.ID)), failed)
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %s: %w",
+				n.name(string(x.ID)), failed)
 		case status.Node != string(x.ID):
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s", x.Address, peer.WrongNode(status.Node, string(x.ID)))
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s",
+				x.Address, peer.WrongNode(status.Node, string(x.ID)))
 		}
 
 		if version := uint64(status.Version); version < common {
 			common = version
-			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %s supports only data formats up to %d", n.name(string(x.ID)), version)
+			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %s supports only data formats up to %d",
+				n.name(string(x.ID)), version)
 		}
 	}
 

@@ -94,8 +94,9 @@ func (n *Node) chooseFormat(ctx context.Context) error {
 	// A cluster with an initial state or an archive starts from a snapshot in the newest format.
 	seeded := n.config.InitialState != nil || n.config.Archive.Store != nil
 	if seeded && e.addr != "" {
-		return e.tooOld().WithHint("Upgrade that node. A cluster that is created with an archive, or with options such as --init, needs data format %d.",
-			n.config.maxFormat())
+		return e.tooOld().
+			WithHint("Upgrade that node. A cluster that is created with an archive, or with options such as --init, needs data format %d.",
+				n.config.maxFormat())
 	}
 
 	n.startup.foundingFormat = uint64(e.oldest.Version)

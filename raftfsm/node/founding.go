@@ -60,7 +60,11 @@ func (f *founding) end() {
 
 // publish tells the other empty nodes why this one objects to a new cluster, if it does.
 func (f *founding) publish(problem string) {
-	f.n.startup.archive.Store(&peer.ArchiveStatus{State: peer.ArchiveAttaching, Option: f.n.config.Archive.Store.Target(), Problem: problem})
+	f.n.startup.archive.Store(&peer.ArchiveStatus{
+		State:   peer.ArchiveAttaching,
+		Option:  f.n.config.Archive.Store.Target(),
+		Problem: problem,
+	})
 }
 
 // checkObjection returns an error if another empty node objects to a new cluster because of an archive that this node does
@@ -92,7 +96,11 @@ func (f *founding) checkJoin(ctx context.Context, addr string) (cluster string, 
 
 	last := f.joinable[addr]
 	if last.cluster != s.ClusterID || time.Now().After(last.expires) {
-		last = joinCheck{s.ClusterID, f.founder.CheckJoin(ctx, s.ClusterID, s.Archive != nil), time.Now().Add(foundingRetry)}
+		last = joinCheck{
+			s.ClusterID,
+			f.founder.CheckJoin(ctx, s.ClusterID, s.Archive != nil),
+			time.Now().Add(foundingRetry),
+		}
 		f.joinable[addr] = last
 	}
 
@@ -111,7 +119,8 @@ func (n *Node) checkAllEmptied() error {
 
 	for _, addr := range n.config.Join {
 		if other, err := n.config.Peer.Identify(addr); err == nil && other.ClusterID == n.config.Archive.Restore {
-			return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s still has the data of cluster %s", addr, other.ClusterID).
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s still has the data of cluster %s",
+				addr, other.ClusterID).
 				WithHint("If that cluster is fenced or has permanently lost its quorum, stop that node, empty its data directory, and start it again.")
 		}
 	}
@@ -177,16 +186,17 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	n.startup.seed = &storage.Seed{Header: s.Header, Store: s.Store, Cluster: s.Cluster}
 	args := []any{"archive", s.Cluster.Archive.Target, "margin", s.Cluster.Archive.Margin}
 	if n.config.restores() {
-		n.config.Logger.Info("restored from the archive", append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,
-			"age", s.Age.Round(time.Second), "took", time.Since(began).Round(time.Millisecond))...)
+		n.config.Logger.Info("restored from the archive",
+			append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,
+				"age", s.Age.Round(time.Second), "took", time.Since(began).Round(time.Millisecond))...)
 
 		switch d := s.Decision; {
 		case d.Hold:
-			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes", "reason", d.Reason,
-				"effect", hold.Effect, "remedy", hold.Remedy)
+			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes",
+				"reason", d.Reason, "effect", hold.Effect, "remedy", hold.Remedy)
 		case !d.Proven:
-			n.config.Logger.Warn("the restored cluster has no hold, although the archive may lack the latest changes", "reason", d.Reason,
-				"remedy", "unless you know that the archive is complete, add a hold: "+hold.Restore)
+			n.config.Logger.Warn("the restored cluster has no hold, although the archive may lack the latest changes",
+				"reason", d.Reason, "remedy", "unless you know that the archive is complete, add a hold: "+hold.Restore)
 		}
 	} else {
 		n.config.Logger.Info("attached to the archive", args...)

@@ -206,7 +206,9 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 
 // reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.
 func (n *Node) reachableVoters(leader string) (ids []string) {
-	answers, _ := n.ask(context.Background(), slices.DeleteFunc(n.otherVoters(), func(x raft.Server) bool { return string(x.ID) == leader }))
+	answers, _ := n.ask(context.Background(), slices.DeleteFunc(n.otherVoters(), func(x raft.Server) bool {
+		return string(x.ID) == leader
+	}))
 	for _, s := range answers {
 		ids = append(ids, s.Node)
 	}

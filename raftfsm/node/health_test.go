@@ -46,7 +46,10 @@ func withHealthTrial(t *testing.T, size int, c Config, test func(*testing.T, *he
 		for _, m := range x.nodes {
 			n := m.node.Load()
 			port := m.port
-			m.backend = forward.New(forward.Config{Node: n, Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
+			m.backend = forward.New(forward.Config{
+				Node: n,
+				Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) },
+			})
 			forward.NewServer(n).Register(port)
 			t.Cleanup(m.backend.Close)
 			m.backend.StartInitialSync()
@@ -212,7 +215,8 @@ func TestUnreachableLeaderHandsOver(t *testing.T) {
 			time.Sleep(3 * time.Second)
 
 			if leader.Term() != term || !leader.Health().OK() || !old.node.Load().Stranded() {
-				t.Errorf("term %d after %d; new leader: %+v; old leader: %+v", leader.Term(), term, leader.Health(), old.node.Load().Health())
+				t.Errorf("term %d after %d; new leader: %+v; old leader: %+v",
+					leader.Term(), term, leader.Health(), old.node.Load().Health())
 			}
 
 			x.network.Heal()
@@ -351,7 +355,9 @@ type entryDropper struct {
 	drop *atomic.Bool
 }
 
-func (d entryDropper) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (d entryDropper) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	if peer.NameOf(string(id)) == "B" && len(a.Entries) > 0 && d.drop.Load() {
 		return errors.New("dropped")
 	}

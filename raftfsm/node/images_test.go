@@ -203,7 +203,12 @@ func TestEveryImageOpens(t *testing.T) {
 	timing.Election = time.Second // A busy machine must still be able to elect a leader.
 
 	// Keep as many entries as a partitioned leader can have appended on its own.
-	x := newTestCluster(t, Config{Timing: timing, TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
+	x := newTestCluster(t, Config{
+		Timing:            timing,
+		TrailingLogs:      12,
+		SnapshotThreshold: 8,
+		SnapshotInterval:  5 * time.Millisecond,
+	})
 	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: testskip.Size(t, 6, 3)}
 	a.attach(x.add()).start()
 	id := create(t, x.nodes[0].node.Load(), "s", nil) // No election can interrupt the only voter.
@@ -221,7 +226,8 @@ func TestEveryImageOpens(t *testing.T) {
 	work := func(steps int, but ...*testNode) {
 		for done := 0; done < steps; {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			_, err := x.leader(but...).node.Load().Sequence(id).SetVal(ctx, me, sequence.State{LastValue: value.Add(1), IsCalled: true})
+			_, err := x.leader(but...).node.Load().Sequence(id).SetVal(ctx, me,
+				sequence.State{LastValue: value.Add(1), IsCalled: true})
 			cancel()
 			if err == nil {
 				done++
@@ -319,7 +325,8 @@ func (a *crashImages) check(cluster string) {
 
 		again, behind, err := read(t, dir)
 		if err != nil || (behind == last && !bytes.Equal(again, state)) || behind[0] < last[0] {
-			t.Errorf("%s: starting the node changed the state or lost entries: last entry %d before, %d after (%v)", filepath.Base(dir), last[0], behind[0], err)
+			t.Errorf("%s: starting the node changed the state or lost entries: last entry %d before, %d after (%v)",
+				filepath.Base(dir), last[0], behind[0], err)
 		}
 	}
 

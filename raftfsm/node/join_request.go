@@ -29,15 +29,19 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, n.config.Alone
 	}
 	if n.config.Enter == nil {
-		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
+		return reply, sqlstate.New(sqlstate.FeatureNotSupported,
+			"this node does not support requests to join another cluster")
 	}
 
 	if others := len(n.servers()) - 1; others > 0 {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes", n.name(reply.Node), others+1).
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes",
+			n.name(reply.Node), others+1).
 			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
 	}
 	if !n.Blank() {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s cannot join: objects have been created on it, and joining would delete its data", n.name(reply.Node)).
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse,
+			"node %s cannot join: objects have been created on it, and joining would delete its data",
+			n.name(reply.Node)).
 			WithHint("Start the node with an empty data directory and --join. Alternatively, to keep the node's data, make the other nodes join it.")
 	}
 
@@ -50,11 +54,14 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	status, err := anonymous.Admin(r.Addr).Status(ctx)
 	switch {
 	case err != nil:
-		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the status of the node at %s: %w", r.Addr, err)
+		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow,
+			"could not get the status of the node at %s: %w", r.Addr, err)
 	case status.ClusterID == n.identity.Cluster:
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "address %s belongs to this node; specify a node of the cluster to join", r.Addr)
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse,
+			"address %s belongs to this node; specify a node of the cluster to join", r.Addr)
 	case status.ClusterID == "" || status.Leader == "":
-		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s does not belong to a cluster that has a leader", r.Addr)
+		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow,
+			"the node at %s does not belong to a cluster that has a leader", r.Addr)
 	}
 
 	reply.Cluster = status.ClusterID

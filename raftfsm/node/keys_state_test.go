@@ -37,7 +37,10 @@ func TestKeysSurviveLoadSkipAndRestore(t *testing.T) {
 
 	allocate := func(n *Node) engine.KeyResult {
 		t.Helper()
-		r, err := n.Propose(t.Context(), &engine.Allocate{Room: 1 << 20, Calls: []engine.KeyCall{{ID: id, Keys: []string{"7", "new"}}}})
+		r, err := n.Propose(t.Context(), &engine.Allocate{
+			Room:  1 << 20,
+			Calls: []engine.KeyCall{{ID: id, Keys: []string{"7", "new"}}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +104,8 @@ func restoreAndRecover(t *testing.T, n *Node, dir string) []recovery.Founded {
 	check(n.Close(t.Context()))
 	info, h, store, cluster, err := codec.ReadBackup(&backup)
 	check(err)
-	restored, err := recovery.Restore(filepath.Join(t.TempDir(), "restored"), "", info, h, store, cluster, recovery.Options{})
+	restored, err := recovery.Restore(filepath.Join(t.TempDir(), "restored"), "",
+		info, h, store, cluster, recovery.Options{})
 	check(err)
 	survivor, err := recovery.OpenSurvivor(dir)
 	check(err)

@@ -28,9 +28,11 @@ func (n *Node) logNewCluster() {
 		dir = absolute
 	}
 
-	n.config.Logger.Info("created a new cluster, because the data directory was empty", "data_dir", dir, "remedy", remedy)
+	n.config.Logger.Info("created a new cluster, because the data directory was empty",
+		"data_dir", dir, "remedy", remedy)
 	if parent := n.store.CreatedParent; parent != "" {
-		n.config.Logger.Warn("created missing parent directories for a new cluster", "parent", parent, "data_dir", dir, "remedy", remedy)
+		n.config.Logger.Warn("created missing parent directories for a new cluster",
+			"parent", parent, "data_dir", dir, "remedy", remedy)
 	}
 }
 
@@ -44,7 +46,8 @@ func (n *Node) warnIfUnrecorded(err error) {
 // warnOfHold logs a hold. The node must have caught up, because its snapshot can contain a hold that has ended.
 func (n *Node) warnOfHold() {
 	if n.Catalog().OnHold() {
-		n.config.Logger.Warn("the cluster is on hold after a restore or a recovery", "effect", hold.Effect, "remedy", hold.Remedy)
+		n.config.Logger.Warn("the cluster is on hold after a restore or a recovery",
+			"effect", hold.Effect, "remedy", hold.Remedy)
 	}
 }
 
@@ -63,7 +66,8 @@ func (n *Node) logLastRun(last storage.Shutdown) {
 	case last == storage.Clean:
 		logger.Info("previous shutdown was clean")
 	case last == storage.Unrecorded:
-		logger.Info("previous shutdown was not recorded", "reason", "the data directory was last used by an earlier release, or the record is damaged")
+		logger.Info("previous shutdown was not recorded",
+			"reason", "the data directory was last used by an earlier release, or the record is damaged")
 	case n.onlyVoter():
 		logger.Warn("previous shutdown was not clean", append([]any{
 			"effect", "any values that were reserved or cached but not used were skipped; values remain unique",

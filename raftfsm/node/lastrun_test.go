@@ -15,7 +15,13 @@ func TestNewClusterIsLogged(t *testing.T) {
 	for _, c := range []struct {
 		dir, parent string
 		ephemeral   bool
-	}{{dir: ""}, {dir: "/data"}, {dir: "/data/"}, {dir: "/volume/seqd/data", parent: "/volume"}, {dir: "/volume/data", ephemeral: true}} {
+	}{
+		{dir: ""},
+		{dir: "/data"},
+		{dir: "/data/"},
+		{dir: "/volume/seqd/data", parent: "/volume"},
+		{dir: "/volume/data", ephemeral: true},
+	} {
 		var log logBuffer
 		root := t.TempDir()
 		closeNode(t, open(t, Config{DataDir: root + c.dir, Ephemeral: c.ephemeral, Logger: log.logger()}))
@@ -88,7 +94,9 @@ func TestFailoverIsLogged(t *testing.T) {
 			t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
 		}
 
-		eventually(t, "a transfer in the logs of both leaders", func() bool { return strings.Count(log.String(), `msg="leader handed over"`) >= 2 })
+		eventually(t, "a transfer in the logs of both leaders", func() bool {
+			return strings.Count(log.String(), `msg="leader handed over"`) >= 2
+		})
 		if strings.Contains(log.String(), "leader lost") {
 			t.Errorf("a transfer is logged as a loss:\n%s", log.String())
 		}
@@ -96,7 +104,8 @@ func TestFailoverIsLogged(t *testing.T) {
 		leader.stop(false)
 		eventually(t, "a failover in the log", func() bool {
 			return strings.Contains(log.String(), `msg="leader lost" previous_leader=`+leader.name) &&
-				strings.Contains(log.String(), `msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
+				strings.Contains(log.String(),
+					`msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
 		})
 	})
 }

@@ -32,7 +32,13 @@ func TestKills(t *testing.T) {
 
 	random := seeded.New(t)
 	rounds := testskip.Count(t, 5, 15)
-	c := Config{DataDir: t.TempDir(), PrelogMax: 1000, SnapshotThreshold: 50, SnapshotInterval: 20 * time.Millisecond, TrailingLogs: 20}
+	c := Config{
+		DataDir:           t.TempDir(),
+		PrelogMax:         1000,
+		SnapshotThreshold: 50,
+		SnapshotInterval:  20 * time.Millisecond,
+		TrailingLogs:      20,
+	}
 	n := open(t, c)
 	var ids []engine.SequenceID
 	for i, cache := range []int64{1, 1, 10} {
@@ -88,7 +94,8 @@ func TestKills(t *testing.T) {
 			lost := at - max(greatest[i], began[i])
 			began[i] = at
 			if greatest[i] > 0 && (lost < 0 || lost > 1000+8*10 || (clean && lost != 0)) {
-				t.Errorf("sequence %d: %d values were skipped, which is outside the allowed range (clean shutdown: %v)", i, lost, clean)
+				t.Errorf("sequence %d: %d values were skipped, which is outside the allowed range (clean shutdown: %v)",
+					i, lost, clean)
 			}
 		}
 	}
@@ -353,7 +360,8 @@ func ours() map[string]string {
 	list := map[string]string{}
 	buf := make([]byte, 1<<20)
 	for _, g := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
-		if (strings.Contains(g, "seqd/raftfsm") || strings.Contains(g, "hashicorp/raft") || strings.Contains(g, "bbolt")) &&
+		if (strings.Contains(g, "seqd/raftfsm") || strings.Contains(g, "hashicorp/raft") ||
+			strings.Contains(g, "bbolt")) &&
 			!strings.Contains(g, "testing.tRunner(") {
 			id, _, _ := strings.Cut(g, " [")
 			list[id] = g

@@ -45,7 +45,9 @@ func (x *testCluster) isolate(m *testNode) {
 // The disks of two nodes are reverted, and they elect a leader, possibly in the term of the lost entries. The third was
 // their leader or a follower, and may have been restarted since.
 func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
-	cases := []struct{ leads, restarts, clean bool }{{leads: true}, {}, {restarts: true}, {leads: true, restarts: true, clean: true}}
+	cases := []struct{ leads, restarts, clean bool }{
+		{leads: true}, {}, {restarts: true}, {leads: true, restarts: true, clean: true},
+	}
 	for _, c := range testskip.Cases(t, cases[2:], cases) {
 		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 			witness := x.start(3).nodes[0]
@@ -82,7 +84,8 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 			go func() {
 				time.Sleep(time.Second)
 				s, err := leader.Admin().Status(t.Context())
-				reported <- err == nil && slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return n.Health.HasLostCommits() })
+				reported <- err == nil &&
+					slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return n.Health.HasLostCommits() })
 			}()
 
 			witness.staysStopped("has lost commits")

@@ -115,7 +115,10 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 		return nil
 	case n.onlyVoter():
 		return sqlstate.New(sqlstate.ObjectInUse, "cannot transfer leadership: this node is the only voter")
-	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
+	case to != "" &&
+		!slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
+			return string(s.ID) == to && s.Suffrage == raft.Voter
+		}):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", peer.NameOf(to))
 	}
 

@@ -14,7 +14,9 @@ import (
 
 // namesakes returns the IDs of the members that have the name of a joining node, but another address. They are
 // non-voters that are not running, and the new node replaces them. Any other such member causes an error.
-func namesakes(members []peer.NodeStatus, r peer.JoinRequest, runs func(peer.NodeStatus) bool) (ids []string, err error) {
+func namesakes(
+	members []peer.NodeStatus, r peer.JoinRequest, runs func(peer.NodeStatus) bool,
+) (ids []string, err error) {
 	name := peer.NameOf(r.ID)
 	for _, x := range members {
 		if peer.NameOf(x.ID) != name || x.Addr == r.Addr {
@@ -44,7 +46,9 @@ func (n *Node) answers(x peer.NodeStatus) bool {
 
 // askNamesakes is namesakes for a joining node. That node need not be able to reach the other members, so a member counts
 // as running unless the leader reports it as down.
-func askNamesakes(ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus, r peer.JoinRequest) ([]string, error) {
+func askNamesakes(
+	ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus, r peer.JoinRequest,
+) ([]string, error) {
 	return namesakes(members, r, func(x peer.NodeStatus) bool {
 		s, err := cluster.Status(ctx)
 		isDown := func(y peer.NodeStatus) bool { return y.ID == x.ID && y.Lag == nil }
@@ -100,7 +104,8 @@ type replacedError struct{ successor peer.NodeStatus }
 
 // Error implements error.
 func (e replacedError) Error() string {
-	return "this node was removed from its cluster, and node " + peer.Name(e.successor.ID, e.successor.Addr) + " has since joined with another data directory. " +
+	return "this node was removed from its cluster, and node " + peer.Name(e.successor.ID, e.successor.Addr) +
+		" has since joined with another data directory. " +
 		"This directory is outdated and cannot be used again. Start the node with the other directory, or, if that is lost, with an empty one and --join"
 }
 

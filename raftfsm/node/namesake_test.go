@@ -57,7 +57,8 @@ func TestReplacedDirectoryIsRemoved(t *testing.T) {
 			}
 
 			err := <-fatal
-			if !errors.Is(err, ErrRemoved) || !strings.Contains(err.Error(), "has since joined with another data directory") {
+			if !errors.Is(err, ErrRemoved) ||
+				!strings.Contains(err.Error(), "has since joined with another data directory") {
 				t.Errorf("the node exits with %v", err)
 			}
 			if n := x.leader().node.Load(); n.addressOf(successor) != addr || len(n.servers()) != 3 {
@@ -99,7 +100,10 @@ func (l namelessLeader) Status(ctx context.Context) (peer.Status, error) {
 
 func (l namelessLeader) Join(_ context.Context, r peer.JoinRequest) (peer.JoinReply, error) {
 	n := l.n
-	_, err := n.log(codec.Entry{Term: n.Term(), Member: &codec.PutMember{Member: codec.Member{ID: r.ID, Address: r.Addr, Voter: !r.NonVoter}}}, nil)
+	_, err := n.log(codec.Entry{
+		Term:   n.Term(),
+		Member: &codec.PutMember{Member: codec.Member{ID: r.ID, Address: r.Addr, Voter: !r.NonVoter}},
+	}, nil)
 	err = errors.Join(err, n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, 0).Error())
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Term: n.Term()}, err
 }
@@ -123,14 +127,19 @@ func TestRunningNodesDoNotShareAName(t *testing.T) {
 				x.network.Cut(rafttest.DialIsRefused, second.addr, first.addr) // Only the leader can tell that it runs.
 
 				if leader == "current" {
-					_, err := n.Admin().Join(t.Context(), peer.JoinRequest{ID: "twin", Addr: second.addr, Version: n.config.maxFormat()})
+					_, err := n.Admin().Join(t.Context(), peer.JoinRequest{
+						ID:      "twin",
+						Addr:    second.addr,
+						Version: n.config.maxFormat(),
+					})
 					wantCode(t, err, sqlstate.ObjectInUse)
 				} else {
 					a.port.Handle(peer.StreamAdmin, peer.AdminHandler(namelessLeader{admin{n: n}, leader != "earlier"}))
 				}
 
 				err := second.open(3100 * time.Millisecond)
-				if err == nil || !strings.Contains(err.Error(), `node "twin" at `+first.addr+" is already a member") || len(n.servers()) != 3 {
+				if err == nil || !strings.Contains(err.Error(), `node "twin" at `+first.addr+" is already a member") ||
+					len(n.servers()) != 3 {
 					t.Fatalf("%s leader: Open returned %v, and the members are %v", leader, err, n.servers())
 				}
 				if !nonVoter || strings.Contains(leader, "race") {

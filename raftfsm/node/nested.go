@@ -23,8 +23,9 @@ func (n *Node) checkNotNested() error {
 		return nil
 	}
 
-	return nestedError{sqlstate.Errorf(sqlstate.CannotConnectNow, "this node cannot create a new cluster in %s, because %s already holds seqd's data, "+
-		"and sequences would return the same values again", n.config.DataDir, other).
+	return nestedError{sqlstate.Errorf(sqlstate.CannotConnectNow,
+		"this node cannot create a new cluster in %s, because %s already holds seqd's data, "+
+			"and sequences would return the same values again", n.config.DataDir, other).
 		WithHint("To use that data, pass --data-dir %s. If a backup was restored there by mistake, stop this node and restore it with --data-dir %s. "+
 			"Otherwise, join a running cluster with --join, or choose a directory elsewhere.", other, n.config.DataDir)}
 }

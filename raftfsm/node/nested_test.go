@@ -19,7 +19,8 @@ func nestedDir(t *testing.T) string {
 
 func TestNestedNodeCreatesNoCluster(t *testing.T) {
 	dir := nestedDir(t)
-	if _, err := Open(t.Context(), Config{DataDir: dir}); err == nil || !strings.Contains(err.Error(), "already holds seqd's data") {
+	if _, err := Open(t.Context(), Config{DataDir: dir}); err == nil ||
+		!strings.Contains(err.Error(), "already holds seqd's data") {
 		t.Fatalf("got %v, want an error about the outer directory", err)
 	}
 	if _, err := os.Stat(dir); err == nil {

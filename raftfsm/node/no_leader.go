@@ -36,7 +36,10 @@ func (n *Node) surveyVoters(ctx context.Context) noLeader {
 	for _, s := range answers {
 		// A node that merely has not yet noticed the leader's failure does not count.
 		if s.HearsLeader && s.Leader != n.identity.Node {
-			return noLeader{why: fmt.Sprintf("no contact with the leader %s, which other nodes follow", n.name(s.Leader)), replaced: true}
+			return noLeader{
+				why:      fmt.Sprintf("no contact with the leader %s, which other nodes follow", n.name(s.Leader)),
+				replaced: true,
+			}
 		}
 		if s.AwaitsSpace {
 			full = append(full, n.name(s.Node))

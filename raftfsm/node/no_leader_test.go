@@ -45,13 +45,17 @@ func TestFullDisksAreNamed(t *testing.T) {
 					err := x.nextval(m)
 					if (err == nil) != (c.want[i] == serves) {
 						t.Errorf("%s: got %v, want %q", m.name, err, c.want[i])
-					} else if e := sqlstate.From(err); err != nil && (e.Code != c.want[i] || strings.Contains(e.Message, "could not reach")) {
+					} else if e := sqlstate.From(err); err != nil &&
+						(e.Code != c.want[i] || strings.Contains(e.Message, "could not reach")) {
 						t.Errorf("%s: got %v (%s), want %s", m.name, err, e.Detail, c.want[i])
 					}
 				}
 
 				if m := x.nodes[2]; c.want[2] == clusterIsFull { // A first login keeps the code that pg_isready knows.
-					first := forward.New(forward.Config{Node: m.node.Load(), Dial: func(addr string) forward.Client { return m.port.Client(addr, peer.StreamRPC) }})
+					first := forward.New(forward.Config{
+						Node: m.node.Load(),
+						Dial: func(addr string) forward.Client { return m.port.Client(addr, peer.StreamRPC) },
+					})
 					wantCode(t, first.AwaitInitialSync(t.Context()), sqlstate.CannotConnectNow)
 					first.Close()
 				}
@@ -93,7 +97,8 @@ func TestOneFullDiskDoesNotExplainAnOutage(t *testing.T) {
 		time.Sleep(2 * failedWithin)
 
 		e := sqlstate.From(x.nextval(x.nodes[0]))
-		if e.Code != sqlstate.CannotConnectNow || !strings.Contains(e.Detail, "1 of 3 voters unreachable") || !strings.Contains(e.Detail, "1 of 3 voters have a full disk") {
+		if e.Code != sqlstate.CannotConnectNow || !strings.Contains(e.Detail, "1 of 3 voters unreachable") ||
+			!strings.Contains(e.Detail, "1 of 3 voters have a full disk") {
 			t.Errorf("got %v (%s)", e, e.Detail)
 		}
 
@@ -121,7 +126,8 @@ func TestSwappedAddressesAreNamed(t *testing.T) {
 		for _, m := range []*testNode{b, c} {
 			if h := m.node.Load().Health(); !h.OK() {
 				left++
-				if !strings.Contains(h.Detail, "this node runs at "+m.addr+", which the cluster has on record for node") {
+				if !strings.Contains(h.Detail, "this node runs at "+m.addr+
+					", which the cluster has on record for node") {
 					t.Errorf("%s: %+v", m.name, h)
 				}
 			}

@@ -255,7 +255,8 @@ func TestWritten(t *testing.T) {
 	create(t, n, "b", nil)
 
 	w := n.Written()
-	if w.Records < before.Records+2 || w.Bytes <= before.Bytes || w.Commits < before.Commits+2 || w.Syncs-before.Syncs != w.Commits-before.Commits {
+	if w.Records < before.Records+2 || w.Bytes <= before.Bytes || w.Commits < before.Commits+2 ||
+		w.Syncs-before.Syncs != w.Commits-before.Commits {
 		t.Errorf("%+v after %+v", w, before)
 	}
 

@@ -75,7 +75,9 @@ func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 		}
 
 		follower.start()
-		eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), content(t, leader)) })
+		eventually(t, "the same state", func() bool {
+			return bytes.Equal(content(t, follower.node.Load()), content(t, leader))
+		})
 		if ahead.Load() > entries/4 {
 			t.Errorf("the commit index was %d entries ahead of the state machine", ahead.Load())
 		}

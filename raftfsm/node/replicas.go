@@ -33,7 +33,14 @@ func (n *Node) Replicas() []Replica {
 	term := n.raft.CurrentTerm()
 	for _, s := range n.servers() {
 		if x := n.trans.Progress(term, s.ID); !x.Since.IsZero() {
-			list = append(list, Replica{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Since: x.Since, Heard: x.Heard, Stored: x.Index})
+			list = append(list, Replica{
+				ID:     string(s.ID),
+				Addr:   string(s.Address),
+				Voter:  s.Suffrage == raft.Voter,
+				Since:  x.Since,
+				Heard:  x.Heard,
+				Stored: x.Index,
+			})
 		}
 	}
 
@@ -59,7 +66,12 @@ func (n *Node) Followers() (list []Follower) {
 	for _, s := range n.servers() {
 		if string(s.ID) != n.identity.Node {
 			x := n.trans.Progress(term, s.ID)
-			list = append(list, Follower{ID: string(s.ID), Addr: string(s.Address), Answers: !x.Since.IsZero(), Behind: last - min(last, x.Index)})
+			list = append(list, Follower{
+				ID:      string(s.ID),
+				Addr:    string(s.Address),
+				Answers: !x.Since.IsZero(),
+				Behind:  last - min(last, x.Index),
+			})
 		}
 	}
 

@@ -125,14 +125,20 @@ var adminCases = map[byte]adminCase{
 		_, err := c.Join(x.ctx, peer.JoinRequest{ID: "C", Addr: "C", Version: engine.NewestFormat})
 		return err
 	}},
-	peer.AdminAnnounce: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Announce(x.ctx, x.nodes[2].self()) }},
-	peer.AdminLeave:    {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Leave(x.ctx, "C") }},
-	peer.AdminRemove: {removes: true, failsAgain: sqlstate.UndefinedObject, send: func(x *adminTrial, c *peer.AdminClient) error {
-		x.Cut(rafttest.DialIsRefused, "C", "A", "B") // C would exit if it learned of its removal.
-		x.Cut(rafttest.DialIsRefused, "A", "C")
-		x.Cut(rafttest.DialIsRefused, "B", "C")
-		return c.Remove(x.ctx, "C")
+	peer.AdminAnnounce: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		return c.Announce(x.ctx, x.nodes[2].self())
 	}},
+	peer.AdminLeave: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Leave(x.ctx, "C") }},
+	peer.AdminRemove: {
+		removes:    true,
+		failsAgain: sqlstate.UndefinedObject,
+		send: func(x *adminTrial, c *peer.AdminClient) error {
+			x.Cut(rafttest.DialIsRefused, "C", "A", "B") // C would exit if it learned of its removal.
+			x.Cut(rafttest.DialIsRefused, "A", "C")
+			x.Cut(rafttest.DialIsRefused, "B", "C")
+			return c.Remove(x.ctx, "C")
+		},
+	},
 	peer.AdminTransfer: {send: func(x *adminTrial, c *peer.AdminClient) error {
 		err := c.Transfer(x.ctx, "B")
 		return wantReply(x.leader() == x.nodes[1], err)
@@ -157,14 +163,23 @@ var adminCases = map[byte]adminCase{
 	}},
 	// A has left this term, so it must not let the sender judge it.
 	peer.AdminCompare: {send: func(x *adminTrial, c *peer.AdminClient) error {
-		reply, err := c.Compare(x.ctx, peer.CompareRequest{Leader: "B", Term: 1, Index: 1, Fingerprint: peer.Fingerprint{Hash: 1}, Confirmed: true})
+		reply, err := c.Compare(x.ctx, peer.CompareRequest{
+			Leader:      "B",
+			Term:        1,
+			Index:       1,
+			Fingerprint: peer.Fingerprint{Hash: 1},
+			Confirmed:   true,
+		})
 		return wantReply(reply.Fingerprint == nil && !reply.Differs, err)
 	}},
 	// The cluster has no archive. What matters is that the request is not resent.
-	peer.AdminDetach: {fails: sqlstate.ObjectNotInPrerequisiteState, send: func(x *adminTrial, c *peer.AdminClient) error {
-		_, err := c.Detach(x.ctx)
-		return err
-	}},
+	peer.AdminDetach: {
+		fails: sqlstate.ObjectNotInPrerequisiteState,
+		send: func(x *adminTrial, c *peer.AdminClient) error {
+			_, err := c.Detach(x.ctx)
+			return err
+		},
+	},
 	// A has joined a cluster and holds data, so these are late copies.
 	peer.AdminEnter: {fails: sqlstate.ObjectInUse, send: func(x *adminTrial, c *peer.AdminClient) error {
 		_, err := c.Enter(x.ctx, peer.EnterRequest{Addr: "C"})
@@ -181,7 +196,8 @@ func TestEveryAdminRequestIsSafe(t *testing.T) {
 		rule, listed := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}]
 		_, tested := adminCases[kind]
 		if handled := isAdminKind(kind); listed != handled || listed != tested || (listed && rule.Why == "") {
-			t.Errorf("kind %d: handler: %v, row in forward.Requests: %v, test case: %v; want all or none", kind, handled, listed, tested)
+			t.Errorf("kind %d: handler: %v, row in forward.Requests: %v, test case: %v; want all or none",
+				kind, handled, listed, tested)
 		} else if listed && kind != peer.AdminRemove {
 			kinds = append(kinds, kind)
 		}
@@ -206,7 +222,11 @@ func TestEveryAdminRequestIsSafe(t *testing.T) {
 func TestAdminRequestsBeforeRaftStarts(t *testing.T) {
 	withAdminTrial(t, func(x *adminTrial) {
 		listen := func(name, id string) *peer.Transport {
-			port, err := peer.Listen(peer.Config{Listen: name, Network: x.Boot(name), Identity: func() peer.Identity { return peer.Identity{NodeID: id} }})
+			port, err := peer.Listen(peer.Config{
+				Listen:   name,
+				Network:  x.Boot(name),
+				Identity: func() peer.Identity { return peer.Identity{NodeID: id} },
+			})
 			must(x.t, err)
 			return port
 		}
@@ -249,12 +269,18 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 	t := x.t
 	a := x.nodes[0]
 	name := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}].Name
-	tool, err := peer.Listen(peer.Config{Listen: "tool", Network: x.Boot("tool"), Identity: func() peer.Identity { return peer.Identity{} }})
+	tool, err := peer.Listen(peer.Config{
+		Listen:   "tool",
+		Network:  x.Boot("tool"),
+		Identity: func() peer.Identity { return peer.Identity{} },
+	})
 	must(t, err)
 	defer tool.Close()
 
 	var delivered atomic.Int64
-	a.config.Peer.Handle(peer.StreamAdmin, func(ctx context.Context, from peer.Identity, k byte, body []byte) ([]byte, error) {
+	a.config.Peer.Handle(peer.StreamAdmin, func(
+		ctx context.Context, from peer.Identity, k byte, body []byte,
+	) ([]byte, error) {
 		reply, err := peer.AdminHandler(a.Admin())(ctx, from, k, body)
 		if from.NodeID == "" && k == kind && delivered.Add(1) == 1 {
 			x.Cut(rafttest.DialConnects, "tool", "A")
@@ -275,7 +301,8 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 		}
 
 		got := x.leader().nodes()
-		if !slices.EqualFunc(got, want, func(g, w peer.NodeStatus) bool { return g.ID == w.ID && g.Addr == w.ID && g.Voter }) {
+		if !slices.EqualFunc(got, want,
+			func(g, w peer.NodeStatus) bool { return g.ID == w.ID && g.Addr == w.ID && g.Voter }) {
 			t.Errorf("%s, %s: the members are %+v", name, when, got)
 		}
 	}
@@ -335,11 +362,14 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			wire := a.trans.Network
 			var appended raft.AppendEntriesResponse
 			var voted raft.RequestVoteResponse
-			must(x.t, resend(func() error { return wire.AppendEntries("C", peer.RaftTarget("C", "C"), entries, &appended) }))
+			must(x.t, resend(func() error {
+				return wire.AppendEntries("C", peer.RaftTarget("C", "C"), entries, &appended)
+			}))
 			must(x.t, resend(func() error { return wire.RequestVote("C", peer.RaftTarget("C", "C"), vote, &voted) }))
 
 			if appended.Success != (round < 2) || voted.Granted || c.raft.LastIndex() < before {
-				x.t.Errorf("round %d: appended: %v, voted: %v, last index %d after %d", round, appended.Success, voted.Granted, c.raft.LastIndex(), before)
+				x.t.Errorf("round %d: appended: %v, voted: %v, last index %d after %d",
+					round, appended.Success, voted.Granted, c.raft.LastIndex(), before)
 			}
 
 			x.Cut(rafttest.DialConnects, "A", "C")
@@ -347,12 +377,14 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 
 		term = c.Term()
 		err := resend(func() error {
-			return a.trans.Network.TimeoutNow("C", peer.RaftTarget("C", "C"), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+			return a.trans.Network.TimeoutNow("C", peer.RaftTarget("C", "C"),
+				&raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 		})
 
 		time.Sleep(5 * time.Second)
 		if err == nil || c.Term() != term {
-			x.t.Errorf("a former leader's request to campaign returned %v, and the term went from %d to %d", err, term, c.Term())
+			x.t.Errorf("a former leader's request to campaign returned %v, and the term went from %d to %d",
+				err, term, c.Term())
 		}
 
 		x.take()

@@ -14,7 +14,11 @@ import (
 // A member that missed more entries than the leader retains catches up from a snapshot. raft keeps its last
 // TrailingLogs old entries, so its log has a gap after them.
 func TestRestartAfterSnapshot(t *testing.T) {
-	inVirtualTime(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}, func(t *testing.T, x *testCluster) {
+	inVirtualTime(t, Config{
+		TrailingLogs:      10,
+		SnapshotThreshold: 20,
+		SnapshotInterval:  20 * time.Millisecond,
+	}, func(t *testing.T, x *testCluster) {
 		x.start(3)
 		n := x.leader().node.Load()
 		id := create(t, n, "s", nil)
@@ -76,7 +80,8 @@ func TestRestartAfterJoiningBySnapshot(t *testing.T) {
 			_, _, unreadable := read(t, m.config.DataDir)
 			must(t, errors.Join(err, unreadable))
 
-			if len(list) == 0 || slices.ContainsFunc(list[0].Configuration.Servers, func(s raft.Server) bool { return string(s.ID) == m.name }) {
+			if len(list) == 0 || slices.ContainsFunc(list[0].Configuration.Servers,
+				func(s raft.Server) bool { return string(s.ID) == m.name }) {
 				t.Fatalf("the snapshot %+v is not from before the node was a member", list)
 			}
 
@@ -100,7 +105,8 @@ func TestPartitionedLeaderRejoins(t *testing.T) {
 
 			must(t, next.Checkpoint(t.Context()))
 			if alone, agreed := old.node.Load().raft.LastIndex(), next.raft.LastIndex(); alone <= agreed {
-				t.Fatalf("the partitioned leader's log ends at entry %d, want it longer than the majority's %d", alone, agreed)
+				t.Fatalf("the partitioned leader's log ends at entry %d, want it longer than the majority's %d",
+					alone, agreed)
 			}
 		})
 

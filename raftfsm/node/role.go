@@ -136,7 +136,9 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	n.startup.raise(caughtUp) // This can let Open return, so the node must be serving first.
 	n.archiver.Serving()
 
-	for _, task := range []func(*leadership){n.renewLease, n.manageMembership, n.sweepWorkers, n.ageRequests, n.confirmOfflineChanges} {
+	for _, task := range []func(*leadership){
+		n.renewLease, n.manageMembership, n.sweepWorkers, n.ageRequests, n.confirmOfflineChanges,
+	} {
 		l.tasks.Go(func() { task(l) })
 	}
 

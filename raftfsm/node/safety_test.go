@@ -83,7 +83,8 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 				must(t, change(t.Context(), n, first))
 
 				if took := time.Since(began); took < duration {
-					t.Errorf("the request returned after %v, although a silent node has a cache lease for %v", took, duration)
+					t.Errorf("the request returned after %v, although a silent node has a cache lease for %v",
+						took, duration)
 				}
 
 				began = time.Now()
@@ -94,7 +95,8 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 				must(t, change(t.Context(), n, second))
 
 				if took := time.Since(began); took < duration/4 || took >= duration {
-					t.Errorf("the request returned after %v, but the node reported after %v that it had applied it", took, duration/4)
+					t.Errorf("the request returned after %v, but the node reported after %v that it had applied it",
+						took, duration/4)
 				}
 			})
 		})
@@ -110,15 +112,20 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 	n.Unlock(me)
 
 	for name, held := range map[string]allocator.Locks{
-		"row":      {Owner: me, Top: 1},
-		"advisory": {Owner: me, Tags: []allocator.LockedTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
+		"row": {Owner: me, Top: 1},
+		"advisory": {Owner: me,
+			Tags: []allocator.LockedTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
 		"sequence": {Owner: me, Sequences: []allocator.LockedSequence{{ID: id, At: at}}},
 	} {
 		def, _, _ := n.fsm.Sequence(id)
-		drop := &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.DropSequence{OID: id.Sequence, Expect: def.Version}}}
+		drop := &engine.Commit{
+			Database: id.Database,
+			Writes:   []engine.Write{&engine.DropSequence{OID: id.Sequence, Expect: def.Version}},
+		}
 		r, err := n.Execute(t.Context(), codec.Request{}, held, drop)
 		if _, exists := n.Replicated(id); err != nil || r.Err != allocator.ErrLocksLost || !exists {
-			t.Fatalf("DROP without its %s lock: result %v, error %v, sequence exists: %v; want ErrLocksLost", name, r.Err, err, exists)
+			t.Fatalf("DROP without its %s lock: result %v, error %v, sequence exists: %v; want ErrLocksLost",
+				name, r.Err, err, exists)
 		}
 	}
 }
@@ -164,7 +171,8 @@ func TestVotersLimitTheWallClock(t *testing.T) {
 			millis, err := x.nodes[0].WallTime(t.Context())
 			must(t, err)
 			if ahead := time.Until(time.UnixMilli(millis)).Round(time.Second); ahead != step.want {
-				t.Errorf("after the clock of %s was advanced by an hour, the time is %v ahead, want %v", step.host, ahead, step.want)
+				t.Errorf("after the clock of %s was advanced by an hour, the time is %v ahead, want %v",
+					step.host, ahead, step.want)
 			}
 			time.Sleep(5 * time.Second) // The comparison of the clocks expires.
 		}

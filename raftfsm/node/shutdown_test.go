@@ -155,7 +155,9 @@ func TestShutdownRightAfterAnotherSkipsNoValues(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var delay atomic.Int64
 			config := Config{PrelogMax: DefaultPrelogMax}
-			config.Seams.WrapNetwork = func(n transport.Network) transport.Network { return lateResponses{n, "B", &delay} }
+			config.Seams.WrapNetwork = func(n transport.Network) transport.Network {
+				return lateResponses{n, "B", &delay}
+			}
 
 			inVirtualTime(t, config, func(t *testing.T, x *testCluster) {
 				n := x.start(3).leader().node.Load()
@@ -181,7 +183,9 @@ type lateResponses struct {
 	delay *atomic.Int64
 }
 
-func (l lateResponses) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (l lateResponses) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	err := l.Network.AppendEntries(id, to, a, r)
 	if peer.NameOf(string(id)) == l.from {
 		time.Sleep(time.Duration(l.delay.Load()))

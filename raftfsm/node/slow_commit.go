@@ -71,7 +71,9 @@ func (n *Node) postponed(c *engine.Allocate) []engine.KeyResult {
 }
 
 // logCommit proposes the commit c, which is the command of e.
-func (n *Node) logCommit(e codec.Entry, h allocator.Locks, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, _ error) {
+func (n *Node) logCommit(
+	e codec.Entry, h allocator.Locks, c *engine.Commit, stalled <-chan struct{},
+) (r raftfsm.Response, _ error) {
 	if len(c.Keys) > 0 {
 		var finished func()
 		c, finished = n.keyMemory.AdmitCommit(c)

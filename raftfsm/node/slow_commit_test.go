@@ -41,14 +41,23 @@ func TestSlowCommitPostponesOnlyItsOwnCalls(t *testing.T) {
 		return r.Keys
 	}
 
-	propose(&engine.Commit{Database: own.Database, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}})
+	propose(&engine.Commit{
+		Database: own.Database,
+		Writes:   []engine.Write{&engine.Put{Object: logtest.KeysExtension()}},
+	})
 	var load []engine.ChangeKeys
 	for i := range 70000 {
-		load = append(load, engine.ChangeKeys{Sequence: own.Sequence, Requests: []counters.Request{{Key: "k", ID: fmt.Sprint(i), Value: 1}}})
+		load = append(load, engine.ChangeKeys{
+			Sequence: own.Sequence,
+			Requests: []counters.Request{{Key: "k", ID: fmt.Sprint(i), Value: 1}},
+		})
 	}
 
 	calls := &engine.Allocate{Calls: []engine.KeyCall{{ID: other, Keys: []string{"a"}}, {ID: own, Keys: []string{"a"}}}}
-	for i, changes := range [][]engine.ChangeKeys{load, {{Sequence: own.Sequence, Delete: []engine.KeyValue{{Key: "k", Value: 1}}}}} {
+	for i, changes := range [][]engine.ChangeKeys{
+		load,
+		{{Sequence: own.Sequence, Delete: []engine.KeyValue{{Key: "k", Value: 1}}}},
+	} {
 		var postponed []engine.KeyResult
 		check := func() {
 			postponed = n.postponed(calls)

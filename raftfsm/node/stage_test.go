@@ -18,7 +18,8 @@ func TestStageOnlyMovesForward(t *testing.T) {
 			for s := stageOpening; s <= stageClosed; s++ {
 				signaled := untilClosed(l.at(s)).Err() != nil
 				if want := s <= max(first, second); l.reached(s) != want || signaled != want {
-					t.Errorf("after stages %d and %d, stage %d is reached: %t, and signaled: %t", first, second, s, l.reached(s), signaled)
+					t.Errorf("after stages %d and %d, stage %d is reached: %t, and signaled: %t",
+						first, second, s, l.reached(s), signaled)
 				}
 			}
 		}

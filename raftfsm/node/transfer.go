@@ -24,7 +24,9 @@ func (n *Node) newTransfers() *transfer.Manager {
 		LastIndex: func() uint64 { return n.raft.LastIndex() },
 		Progress:  func(term uint64, id raft.ServerID) transport.Progress { return n.trans.Progress(term, id) },
 		TimeoutNow: func(to raft.Server) error {
-			request := &raft.TimeoutNowRequest{RPCHeader: n.trans.Header(raft.ServerID(n.identity.Node), n.trans.LocalAddr())}
+			request := &raft.TimeoutNowRequest{
+				RPCHeader: n.trans.Header(raft.ServerID(n.identity.Node), n.trans.LocalAddr()),
+			}
 			return n.trans.TimeoutNow(to.ID, to.Address, request, &raft.TimeoutNowResponse{})
 		},
 	})

@@ -111,7 +111,9 @@ type beforeTimeoutNow struct {
 	call *atomic.Pointer[func()]
 }
 
-func (b beforeTimeoutNow) TimeoutNow(id raft.ServerID, to raft.ServerAddress, a *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
+func (b beforeTimeoutNow) TimeoutNow(
+	id raft.ServerID, to raft.ServerAddress, a *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse,
+) error {
 	if call := b.call.Swap(nil); call != nil {
 		(*call)()
 	}

@@ -70,7 +70,9 @@ func (w *leadershipWatcher) check() {
 	}
 
 	answers, _, _ := n.askVoters(context.Background())
-	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.Leader != n.identity.Node || !s.LeaderUnreachable })
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool {
+		return s.Leader != n.identity.Node || !s.LeaderUnreachable
+	})
 	if len(answers) < quorum {
 		return
 	}
@@ -92,7 +94,9 @@ func (w *leadershipWatcher) checkSlowDisk() bool {
 	}
 
 	answers, _, _ := n.askVoters(context.Background())
-	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.DiskFull || !disks.MuchFaster(s.Disk, slow) })
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool {
+		return s.DiskFull || !disks.MuchFaster(s.Disk, slow)
+	})
 	switch {
 	case len(answers) < n.quorum():
 		return false
@@ -115,7 +119,8 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 
 	i := slices.IndexFunc(candidates, func(s peer.Status) bool {
 		h := s.Health
-		if h != nil && (h.Reason == peer.ReasonDiskHung || h.Reason == peer.ReasonBehind || h.Reason == peer.ReasonStopping) {
+		if h != nil &&
+			(h.Reason == peer.ReasonDiskHung || h.Reason == peer.ReasonBehind || h.Reason == peer.ReasonStopping) {
 			return false
 		}
 		if s.LeaderUnreachable && linked(s, candidates) < n.quorum() {

@@ -45,7 +45,9 @@ type slowFirewall struct {
 	delay *atomic.Int64
 }
 
-func (f slowFirewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (f slowFirewall) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	if d := f.delay.Load(); d > 0 {
 		time.Sleep(time.Duration(d))
 	}
@@ -70,7 +72,11 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		x.hosts[name] = host
 		var identity atomic.Pointer[peer.Identity]
 		identity.Store(&peer.Identity{NodeID: name})
-		port, err := peer.Listen(peer.Config{Listen: name, Network: host, Identity: func() peer.Identity { return *identity.Load() }})
+		port, err := peer.Listen(peer.Config{
+			Listen:   name,
+			Network:  host,
+			Identity: func() peer.Identity { return *identity.Load() },
+		})
 		must(t, err)
 
 		c := Config{
@@ -86,7 +92,10 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 				Clock: func() time.Duration { return clock() + time.Duration(host.paused.Load()) },
 				Wall:  func() time.Time { return time.Now().Add(time.Duration(host.skew.Load())) },
 				WrapNetwork: func(t transport.Network) transport.Network {
-					return slowFirewall{&rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: name, Cuts: &x.cuts}, &x.delay}
+					return slowFirewall{
+						&rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: name, Cuts: &x.cuts},
+						&x.delay,
+					}
 				},
 			},
 		}
@@ -100,7 +109,9 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		x.nodes = append(x.nodes, n)
 	}
 
-	eventually(t, "all nodes are voters", func() bool { return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.IsVoter() }) })
+	eventually(t, "all nodes are voters", func() bool {
+		return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.IsVoter() })
+	})
 	time.Sleep(3 * time.Second) // Let the leader raise the format, and let its first lease expire.
 	synctest.Wait()             // A renewal of the lease may be due at this instant. Let it reach all logs.
 	return x

@@ -54,7 +54,8 @@ func TestRejectedJoinReportsHint(t *testing.T) {
 	w := n.beginWait("it looks for a cluster")
 	defer w.end()
 
-	w.failed(errors.Join(errors.New("x"), sqlstate.New(sqlstate.ObjectInUse, "it is a member already").WithHint("Remove it.")))
+	w.failed(errors.Join(errors.New("x"), sqlstate.New(sqlstate.ObjectInUse, "it is a member already").
+		WithHint("Remove it.")))
 	if what := <-reported; what != "it looks for a cluster, but it is a member already. Remove it." {
 		t.Error(what)
 	}

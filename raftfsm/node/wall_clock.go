@@ -28,7 +28,12 @@ func (n *Node) wall() time.Time {
 
 // newWallClock returns the clock that time-ordered sequences follow on this node.
 func (n *Node) newWallClock() *wallclock.Clock {
-	return wallclock.New(wallclock.Config{Wall: n.wall, Monotonic: n.lease.clock, Voters: n.voterClocks, Logger: n.config.Logger})
+	return wallclock.New(wallclock.Config{
+		Wall:      n.wall,
+		Monotonic: n.lease.clock,
+		Voters:    n.voterClocks,
+		Logger:    n.config.Logger,
+	})
 }
 
 // voterClocks returns a function for each other voter that reads the voter's wall clock.

@@ -23,7 +23,11 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 
 		const ttl = time.Hour // No lease may expire during the test.
 		ask := func(m *testNode, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
-			return m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: what, ID: id, Role: engine.BootstrapSuperuser})
+			return m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{
+				Do:   what,
+				ID:   id,
+				Role: engine.BootstrapSuperuser,
+			})
 		}
 
 		held := map[int64]engine.WorkerID{}
@@ -36,7 +40,8 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 					t.Fatal(err)
 				}
 				if _, taken := held[ids[0].Number]; taken || ids[0].Token <= greatest {
-					t.Errorf("worker ID %d was leased twice, or its token %d is not above %d", ids[0].Number, ids[0].Token, greatest)
+					t.Errorf("worker ID %d was leased twice, or its token %d is not above %d",
+						ids[0].Number, ids[0].Token, greatest)
 				}
 				held[ids[0].Number] = ids[0].WorkerID
 				greatest = ids[0].Token
@@ -58,7 +63,11 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		}
 
 		for _, m := range x.nodes { // The leader must learn the role of a forwarded request.
-			_, err := m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: engine.WorkerRenew, ID: held[8], Role: engine.PgReadAllStats})
+			_, err := m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{
+				Do:   engine.WorkerRenew,
+				ID:   held[8],
+				Role: engine.PgReadAllStats,
+			})
 			if sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege {
 				t.Errorf("renewing another role's lease on %s returned %v, want insufficient_privilege", m.name, err)
 			}
@@ -83,7 +92,8 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 
 		ask := func(m *testNode, role engine.OID, what engine.WorkerAction, id engine.WorkerID) []engine.LeasedID {
 			t.Helper()
-			ids, err := m.backend.Workers(t.Context(), engine.PostgresDatabase, engine.WorkerRequest{Do: what, ID: id, Role: role})
+			ids, err := m.backend.Workers(t.Context(), engine.PostgresDatabase,
+				engine.WorkerRequest{Do: what, ID: id, Role: role})
 			if err != nil || len(ids) != 1 {
 				t.Fatalf("action %d on %s returned %+v, %v", what, m.name, ids, err)
 			}
@@ -91,7 +101,11 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 		}
 
 		const holder, root = engine.PgReadAllStats, engine.BootstrapSuperuser
-		wanted := engine.WorkerID{Pool: "p", Millis: time.Hour.Milliseconds(), Holder: engine.Holder{Role: "pg_read_all_stats"}}
+		wanted := engine.WorkerID{
+			Pool:   "p",
+			Millis: time.Hour.Milliseconds(),
+			Holder: engine.Holder{Role: "pg_read_all_stats"},
+		}
 
 		for range 2 {
 			id := ask(x.nodes[0], holder, engine.WorkerLease, wanted)[0].WorkerID
@@ -153,7 +167,8 @@ func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
 		must(t, err)
 
 		if second[0].Number != first[0].Number || !old.Holds() {
-			t.Fatalf("the new leader leased %d after %d, and the old leader trusts its lease: %v", second[0].Number, first[0].Number, old.Holds())
+			t.Fatalf("the new leader leased %d after %d, and the old leader trusts its lease: %v",
+				second[0].Number, first[0].Number, old.Holds())
 		}
 
 		if _, err := ask(old, engine.WorkerRenew, first[0].WorkerID); err == nil {

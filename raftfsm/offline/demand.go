@@ -105,7 +105,8 @@ func (d *Demand) Rate(now time.Duration) float64 {
 // Target returns the number of values that the node cache should hold, for a sequence with the given period and
 // CACHE setting.
 func (d *Demand) Target(now, period time.Duration, cache int64) uint64 {
-	return max(minFetches*uint64(min(max(cache, 1), maxValues/minFetches)), uint64(min(d.Rate(now)*lease.WithMargin(period).Seconds(), maxValues)))
+	return max(minFetches*uint64(min(max(cache, 1), maxValues/minFetches)),
+		uint64(min(d.Rate(now)*lease.WithMargin(period).Seconds(), maxValues)))
 }
 
 // Lasts returns how long the given number of values lasts at the current rate, up to lease.WithMargin(period).

@@ -22,7 +22,8 @@ func WorstLag(w codec.OfflineWait) Lag { return Lag{Left: lease.WithMargin(Perio
 
 // Notice returns the message for a client whose statement is waiting.
 func (l Lag) Notice() *sqlstate.Error {
-	return sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting up to %s for %s to confirm the change", l.left(), l.names()).
+	return sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting up to %s for %s to confirm the change",
+		l.left(), l.names()).
 		WithDetail("The change is committed. If a sequence has the option \"offline\", an unreachable node can return values " +
 			"that it cached before the change, until the period set by that option has passed.")
 }
@@ -30,7 +31,8 @@ func (l Lag) Notice() *sqlstate.Error {
 // Error returns the error for a wait that the given cause has interrupted. The cause is not wrapped, so that no caller
 // can mistake the error for a cancellation without effect.
 func (l Lag) Error(cause error) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "stopped waiting for %s to confirm the change: %s", l.names(), sqlstate.From(cause).Message).
+	return sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "stopped waiting for %s to confirm the change: %s",
+		l.names(), sqlstate.From(cause).Message).
 		WithDetail("The change is committed, but %s may return values that were cached before the change. "+
 			"This affects only sequences with the option \"offline\", and lasts at most %s.", l.names(), l.left()).
 		WithHint("You do not need to repeat the change. It takes full effect within %s, or as soon as all nodes have confirmed it to the leader.", l.left())

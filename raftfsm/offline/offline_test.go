@@ -46,7 +46,11 @@ func TestAdmission(t *testing.T) {
 // TestConfirmationUsesLongestPeriod covers one log entry that changes two sequences.
 func TestConfirmationUsesLongestPeriod(t *testing.T) {
 	c := newCluster()
-	c.state.Unconfirmed = []codec.OfflineChange{{Index: 7, ID: first, Seconds: 4}, {Index: 7, ID: second, Seconds: 40}, {Index: 8, ID: first, Seconds: 4}}
+	c.state.Unconfirmed = []codec.OfflineChange{
+		{Index: 7, ID: first, Seconds: 4},
+		{Index: 7, ID: second, Seconds: 40},
+		{Index: 8, ID: first, Seconds: 4},
+	}
 
 	for _, x := range []struct {
 		now  time.Duration
@@ -109,7 +113,10 @@ func TestChangeWaitsForRemovedMember(t *testing.T) {
 	c.now = time.Hour
 	c.renew("b", 6)
 	c.members = c.members[:1]
-	c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{{Index: 7, Node: "b", Seconds: 4}, change}}
+	c.state = codec.OfflineState{
+		Latest:      8,
+		Unconfirmed: []codec.OfflineChange{{Index: 7, Node: "b", Seconds: 4}, change},
+	}
 	c.now += changeWait - 1
 	c.wantLag(t, "during the lease", "b")
 	c.now++
@@ -120,7 +127,10 @@ func TestChangeWaitsForRemovedMember(t *testing.T) {
 func TestReusedNodeID(t *testing.T) {
 	for _, id := range []string{"a", "b"} {
 		c := newCluster()
-		c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{{Index: 7, Node: id, Seconds: 4}, {Index: 8, ID: first, Seconds: 4}}}
+		c.state = codec.OfflineState{
+			Latest:      8,
+			Unconfirmed: []codec.OfflineChange{{Index: 7, Node: id, Seconds: 4}, {Index: 8, ID: first, Seconds: 4}},
+		}
 		granted := c.renew(id, 8)
 		lag, _ := c.Lag(codec.OfflineWait{Index: 8, Seconds: 4})
 		if granted || !slices.Contains(lag.Nodes, id) || c.Confirmable() != nil {
@@ -132,7 +142,11 @@ func TestReusedNodeID(t *testing.T) {
 func TestRatesAreSummed(t *testing.T) {
 	c := newCluster()
 	report := func(node string, count uint64) uint64 {
-		return c.Request(Request{Node: node, Window: time.Second / 2, Uses: []Use{{ID: first, Count: count}}}).Rates[0].PerSecond
+		return c.Request(Request{
+			Node:   node,
+			Window: time.Second / 2,
+			Uses:   []Use{{ID: first, Count: count}},
+		}).Rates[0].PerSecond
 	}
 
 	report("a", 999)
@@ -155,7 +169,8 @@ func TestDemand(t *testing.T) {
 
 	d.Observe(1000, 0)
 	d.Observe(10, time.Second)
-	if d.Target(0, period, 1) != 50_000 || d.Target(halfLife, period, 1) != 25_000 || d.Lasts(2000, 0, period) != 2*time.Second {
+	if d.Target(0, period, 1) != 50_000 || d.Target(halfLife, period, 1) != 25_000 ||
+		d.Lasts(2000, 0, period) != 2*time.Second {
 		t.Errorf("targets %d and %d", d.Target(0, period, 1), d.Target(halfLife, period, 1))
 	}
 }

@@ -19,7 +19,8 @@ func BenchmarkCall(b *testing.B) {
 func benchmarkCall(b *testing.B, change ...func(*Config)) {
 	server := listen(b, node("a"), change...)
 	client := listen(b, node("b"), change...)
-	server.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) { return body, nil })
+	server.Handle(StreamRPC,
+		func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) { return body, nil })
 	c := client.Client(server.Addr(), StreamRPC)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -216,10 +216,12 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 		served := make(chan struct{})
 		go func() {
 			defer close(served)
-			_ = serveConn(t.Context(), far, handlers{full: func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
-				seen <- string(body)
-				return body, nil
-			}}, Identity{})
+			_ = serveConn(t.Context(), far, handlers{
+				full: func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
+					seen <- string(body)
+					return body, nil
+				},
+			}, Identity{})
 		}()
 
 		got := map[string]bool{<-replies: true, <-replies: true}
@@ -266,10 +268,12 @@ func TestSilence(t *testing.T) {
 
 		go func() {
 			defer close(served)
-			_ = serveConn(t.Context(), far, handlers{full: func(context.Context, Identity, byte, []byte) ([]byte, error) {
-				time.Sleep(10 * deadAfter)
-				return nil, nil
-			}}, Identity{})
+			_ = serveConn(t.Context(), far, handlers{
+				full: func(context.Context, Identity, byte, []byte) ([]byte, error) {
+					time.Sleep(10 * deadAfter)
+					return nil, nil
+				},
+			}, Identity{})
 		}()
 
 		if _, err := c.call(t.Context(), kindEcho, nil); err != nil {

@@ -44,7 +44,8 @@ type attempt struct {
 // been sent, the handler's context is canceled.
 func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a request of %d bytes to another node exceeds the limit of %d bytes", len(body), MaxBody).
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"a request of %d bytes to another node exceeds the limit of %d bytes", len(body), MaxBody).
 			WithHint("Split the transaction, or run it on the leader.")
 	}
 	if err := ctx.Err(); err != nil {

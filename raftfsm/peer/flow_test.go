@@ -123,7 +123,8 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 
 		long := bytes.Repeat([]byte("entry "), 500_000)
 		send := func(data []byte) error {
-			return from.AppendEntries("b", RaftTarget("b", "slow"), &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: data}}}, &raft.AppendEntriesResponse{})
+			return from.AppendEntries("b", RaftTarget("b", "slow"),
+				&raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: data}}}, &raft.AppendEntriesResponse{})
 		}
 
 		began := time.Now()
@@ -137,7 +138,8 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 		n.still.Store(true)
 		began = time.Now()
 		if err := send(long); err == nil || time.Since(began) > 10*time.Second {
-			t.Errorf("on a stalled link, send returned after %v with %v, want an error within 10 s", time.Since(began), err)
+			t.Errorf("on a stalled link, send returned after %v with %v, want an error within 10 s",
+				time.Since(began), err)
 		}
 	})
 }

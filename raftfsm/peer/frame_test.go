@@ -81,7 +81,8 @@ func TestErrorRoundTrip(t *testing.T) {
 	for _, e := range []*sqlstate.Error{
 		{},
 		sqlstate.New(sqlstate.UndefinedTable, `relation "x" does not exist`).At(15),
-		{Severity: sqlstate.SeverityFatal, Code: sqlstate.AdminShutdown, Message: "m", Detail: "d", Hint: "h", Where: "w", Position: 3},
+		{Severity: sqlstate.SeverityFatal, Code: sqlstate.AdminShutdown, Message: "m",
+			Detail: "d", Hint: "h", Where: "w", Position: 3},
 	} {
 		got, err := decodeError(appendError(nil, e))
 		if err != nil || !reflect.DeepEqual(got, e) {

@@ -6,7 +6,9 @@ import (
 )
 
 func TestNameOf(t *testing.T) {
-	for _, name := range []string{"a", "~", "db~1", "db~0123456789abcdef", "db~loadbalancer", "a@b", strings.Repeat("x", 64)} {
+	for _, name := range []string{
+		"a", "~", "db~1", "db~0123456789abcdef", "db~loadbalancer", "a@b", strings.Repeat("x", 64),
+	} {
 		id := NewID(name)
 		if NameOf(name) != name || NameOf(id) != name || id == NewID(name) || NameOf(NewID(id)) != name {
 			t.Errorf("name %q: the ID is %q, and its name is %q", name, id, NameOf(id))

@@ -35,7 +35,8 @@ func TestOrdered(t *testing.T) {
 			case first := <-running:
 				_, err := listen(t, node(x.node)).Client(b.Addr(), StreamRPC).Call(ctx, kindEcho, make([]byte, x.body))
 				if err != nil || (first.Err() != nil) != x.closes {
-					t.Errorf("the later call returned %v, and the context of the earlier one has the error %v", err, first.Err())
+					t.Errorf("the later call returned %v, and the context of the earlier one has the error %v",
+						err, first.Err())
 				}
 			case <-ctx.Done():
 				t.Fatal("the first call did not arrive")

@@ -165,7 +165,8 @@ func admit(s StreamType, own, other Identity) error {
 		if other.ClusterID == "" || own.ClusterID == "" {
 			return tooEarly("%s connections are allowed only between cluster members, but one of the two nodes has not joined yet or is still opening its data directory", s)
 		}
-		return refusef("node %q belongs to cluster %q, but node %q belongs to cluster %q", NameOf(other.NodeID), other.ClusterID, NameOf(own.NodeID), own.ClusterID)
+		return refusef("node %q belongs to cluster %q, but node %q belongs to cluster %q",
+			NameOf(other.NodeID), other.ClusterID, NameOf(own.NodeID), own.ClusterID)
 	}
 
 	if s != StreamAdmin {
@@ -178,7 +179,8 @@ func admit(s StreamType, own, other Identity) error {
 	}
 
 	if s == StreamRaft && own.NodeID == other.NodeID {
-		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied, or another member's address leads to this node", NameOf(own.NodeID))
+		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied, or another member's address leads to this node",
+			NameOf(own.NodeID))
 	}
 
 	return nil

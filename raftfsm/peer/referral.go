@@ -58,7 +58,8 @@ func (t *Transport) referral() *Refused {
 		path, err := t.openSocket()
 		if err != nil {
 			return refusef("this system hides the owners of TCP sockets, and the node could not create a Unix socket "+
-				"instead (%v); set the node's TMPDIR to a writable directory with a short path, or %s", err, useCertificates)
+				"instead (%v); set the node's TMPDIR to a writable directory with a short path, or %s",
+				err, useCertificates)
 		}
 
 		if t.offered.path == "" {

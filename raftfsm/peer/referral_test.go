@@ -66,7 +66,8 @@ func TestHiddenOwners(t *testing.T) {
 
 			b := listen(t, node("b"), c.caller)
 			body := bytes.Repeat([]byte("large"), writeChunkSize)
-			reply, err := b.Client(strings.Replace(a.Addr(), "127.0.0.1", "localhost", 1), StreamRPC).Call(soon(t), kindEcho, body)
+			reply, err := b.Client(strings.Replace(a.Addr(), "127.0.0.1", "localhost", 1), StreamRPC).
+				Call(soon(t), kindEcho, body)
 			if err != nil || !bytes.Equal(reply, body) {
 				t.Errorf("got %d of %d bytes back: %v", len(reply), len(body), err)
 			}
@@ -173,7 +174,9 @@ func TestFalseReferrals(t *testing.T) {
 			b, _ := appendOK(nil, node("x"))
 			return b
 		}, errNotSeqd.Error()},
-		"an older release":   {func(string) []byte { return appendRefusal(nil, "unknown stream type 255 in the handshake") }, "0.9.0"},
+		"an older release": {func(string) []byte {
+			return appendRefusal(nil, "unknown stream type 255 in the handshake")
+		}, "0.9.0"},
 		"control characters": {func(string) []byte { return appendRefusal(nil, "\x1b[2J") }, `"\x1b[2J"`},
 	} {
 		port, path := takePort(t)
@@ -198,7 +201,8 @@ func TestOnlyStaleSocketsAreRemoved(t *testing.T) {
 	dir := ports.SocketDir(t)
 	t.Setenv("TMPDIR", dir)
 
-	const stale, recent, foreign, file = "seqd-AAAAAAAAAAAA-[::1]:1", "seqd-BBBBBBBBBBBB-[::1]:1", "seqd-1", "seqd-CCCCCCCCCCCC-[::1]:1"
+	const stale, recent, foreign, file = "seqd-AAAAAAAAAAAA-[::1]:1", "seqd-BBBBBBBBBBBB-[::1]:1",
+		"seqd-1", "seqd-CCCCCCCCCCCC-[::1]:1"
 	must.OK(t, os.WriteFile(filepath.Join(dir, file), nil, 0o600))
 	for _, name := range []string{stale, recent, foreign} {
 		leaveSocket(t, filepath.Join(dir, name))

@@ -180,7 +180,8 @@ func (s *serverConn) start(f frame) error {
 		return fmt.Errorf("%w: a request with ID %d is already running", errFrame, f.id)
 	case n >= callsMax:
 		return s.send(frameError, f.kind, f.id, appendError(nil, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
-			"too many concurrent requests from node %q, connected from %s (the limit is %d)", NameOf(s.from.NodeID), callerAddr(s.conn), callsMax)))
+			"too many concurrent requests from node %q, connected from %s (the limit is %d)",
+			NameOf(s.from.NodeID), callerAddr(s.conn), callsMax)))
 	}
 
 	select {
@@ -267,7 +268,8 @@ func (s *serverConn) run(w *worker, f frame) {
 
 	typ := frameReply
 	if err == nil && len(reply) > MaxBody {
-		err = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a reply of %d bytes to another node exceeds the limit of %d bytes", len(reply), MaxBody)
+		err = sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"a reply of %d bytes to another node exceeds the limit of %d bytes", len(reply), MaxBody)
 	}
 	if err != nil {
 		typ = frameError

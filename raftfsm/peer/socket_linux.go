@@ -83,13 +83,20 @@ func (s *socket) writeRaw(b []byte) (n int, err error) {
 
 // failure returns the error that net.TCPConn would return.
 func (s *socket) failure(op string, errno syscall.Errno) error {
-	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
+	return &net.OpError{
+		Op:     op,
+		Net:    "tcp",
+		Source: s.LocalAddr(),
+		Addr:   s.RemoteAddr(),
+		Err:    os.NewSyscallError(op, errno),
+	}
 }
 
 // transfer makes one recvfrom or sendto system call. The slice must not be empty.
 func transfer(trap, fd uintptr, b []byte) (int, syscall.Errno) {
 	for {
-		n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_NOSIGNAL, 0, 0)
+		n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(&b[0])),
+			uintptr(len(b)), unix.MSG_NOSIGNAL, 0, 0)
 		if errno != unix.EINTR {
 			return max(int(n), 0), errno
 		}

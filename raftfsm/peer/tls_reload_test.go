@@ -8,7 +8,11 @@ import (
 
 func TestAnonymousUsesReloadedCertificates(t *testing.T) {
 	config := func() *tls.Config {
-		return &tls.Config{RootCAs: x509.NewCertPool(), ClientCAs: x509.NewCertPool(), Certificates: make([]tls.Certificate, 1)}
+		return &tls.Config{
+			RootCAs:      x509.NewCertPool(),
+			ClientCAs:    x509.NewCertPool(),
+			Certificates: make([]tls.Certificate, 1),
+		}
 	}
 
 	port := listen(t, node("a"), withTLS(config()))

@@ -133,7 +133,12 @@ func newTransport(c Config) (*Transport, error) {
 		c.peerUser = loopback.Peer
 	}
 
-	t := &Transport{config: c, conns: map[*tracked]struct{}{}, handlers: map[StreamType]handlers{}, clients: map[clientKey]*Client{}}
+	t := &Transport{
+		config:   c,
+		conns:    map[*tracked]struct{}{},
+		handlers: map[StreamType]handlers{},
+		clients:  map[clientKey]*Client{},
+	}
 	if c.OnRefusedUser == nil {
 		t.config.OnRefusedUser = t.logRefusal
 	}
@@ -293,7 +298,9 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 
 // handshake connects to a peer, and returns the connection and the peer's identity. If it returns an error, nothing
 // except the handshake has been sent.
-func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) (_ net.Conn, other Identity, err error) {
+func (t *Transport) handshake(
+	addr string, s StreamType, timeout time.Duration,
+) (_ net.Conn, other Identity, err error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 
@@ -322,7 +329,9 @@ func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) 
 
 // introduce checks who listens at the other end of a new connection, and exchanges identities with it. After an error,
 // the connection is closed.
-func (t *Transport) introduce(ctx context.Context, raw net.Conn, addr string, s StreamType) (_ net.Conn, other Identity, err error) {
+func (t *Transport) introduce(
+	ctx context.Context, raw net.Conn, addr string, s StreamType,
+) (_ net.Conn, other Identity, err error) {
 	conn := withRawCalls(raw)
 	if t.tls != nil {
 		conn = tls.Client(conn, t.clientTLS(addr))

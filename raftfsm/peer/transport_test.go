@@ -33,7 +33,8 @@ func TestListenRejectsInvalidConfig(t *testing.T) {
 		{"IPv6, every address", Config{Listen: "[::]:0"}, "require TLS"},
 		{"another host's", Config{Listen: "192.0.2.1:0"}, "require TLS"},
 		{"no port", Config{Listen: "127.0.0.1"}, "host:port"},
-		{"every address without --advertise", Config{Listen: "0.0.0.0:0", TLS: ca.config(t)}, "requires --cluster-advertise"},
+		{"every address without --advertise", Config{Listen: "0.0.0.0:0", TLS: ca.config(t)},
+			"requires --cluster-advertise"},
 		{"system roots for servers", Config{Listen: "127.0.0.1:0", TLS: noRoots}, "requires both"},
 		{"system roots for clients", Config{Listen: "127.0.0.1:0", TLS: noClients}, "requires both"},
 		{"no certificate", Config{Listen: "127.0.0.1:0", TLS: noCertificate}, "requires both"},
@@ -85,7 +86,11 @@ func TestOtherProtocolsGetNoResponse(t *testing.T) {
 	a := listen(t, node("a"))
 	a.Handle(StreamRPC, echo)
 
-	for _, what := range []string{"GET / HTTP/1.1\r\nHost: example.org\r\n\r\n", "\x00\x00\x00\x08\x04\xd2\x16\x2f", "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"} {
+	for _, what := range []string{
+		"GET / HTTP/1.1\r\nHost: example.org\r\n\r\n",
+		"\x00\x00\x00\x08\x04\xd2\x16\x2f",
+		"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00",
+	} {
 		conn, err := net.Dial("tcp", a.Addr())
 		if err != nil {
 			t.Fatal(err)

@@ -105,7 +105,8 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn, addr string
 		}
 		return err
 	case ctx.Err() != nil:
-		return fmt.Errorf("timed out while checking which OS user the node runs as; possibly the node is hung (note: %s): %w", certificateAdvice, ctx.Err())
+		return fmt.Errorf("timed out while checking which OS user the node runs as; possibly the node is hung (note: %s): %w",
+			certificateAdvice, ctx.Err())
 	case err != nil:
 		return refusef("%v; %s", err, certificateAdvice)
 	case u == loopback.Self() || u == loopback.Root:
@@ -115,5 +116,6 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn, addr string
 		return nil
 	}
 
-	return refusef("the node runs as user %s, but this process runs as user %s; %s", u, loopback.Self(), certificateAdvice)
+	return refusef("the node runs as user %s, but this process runs as user %s; %s",
+		u, loopback.Self(), certificateAdvice)
 }

@@ -33,7 +33,8 @@ func TestOtherUsers(t *testing.T) {
 			}
 
 			var no *Refused
-			if !errors.As(err, &no) || !strings.Contains(no.Reason, "not for user "+otheruser.Nobody.String()) || !strings.Contains(no.Reason, "--cluster-cert") {
+			if !errors.As(err, &no) || !strings.Contains(no.Reason, "not for user "+otheruser.Nobody.String()) ||
+				!strings.Contains(no.Reason, "--cluster-cert") {
 				t.Errorf("%s, %s: %v", who, s, err)
 			}
 
@@ -116,12 +117,16 @@ func TestTakenPort(t *testing.T) {
 	}
 
 	b := listen(t, node("b"))
-	if told, err := answered(b); told != "" || err == nil || !strings.Contains(err.Error(), "the node runs as user "+otheruser.Nobody.String()) {
+	if told, err := answered(b); told != "" || err == nil ||
+		!strings.Contains(err.Error(), "the node runs as user "+otheruser.Nobody.String()) {
 		t.Errorf("the node sent %q to another user's port, with error %v; want nothing sent and an error about the user", told, err)
 	}
 
 	var met []loopback.User
-	tool, err := Dialer(Config{Identity: func() Identity { return Identity{} }, OnOtherUser: func(u loopback.User) { met = append(met, u) }})
+	tool, err := Dialer(Config{
+		Identity:    func() Identity { return Identity{} },
+		OnOtherUser: func(u loopback.User) { met = append(met, u) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,8 @@ func (r *archiveRun) checkCopies() {
 	for _, c := range r.store.copies {
 		store := memstore.New("copy")
 		store.SetRows(c.rows)
-		name := fmt.Sprintf("a restore at %d (%v) from rows %d to %d", c.tick, c.time, c.rows[0].Number, c.rows[len(c.rows)-1].Number)
+		name := fmt.Sprintf("a restore at %d (%v) from rows %d to %d",
+			c.tick, c.time, c.rows[0].Number, c.rows[len(c.rows)-1].Number)
 
 		state, err := archive.Replay(context.Background(), store)
 		if err != nil {
@@ -156,7 +157,8 @@ func (a reply) follows(b reply) bool {
 	if !a.seq.sets {
 		return a.rank() > b.rank()
 	}
-	return cmp.Or(cmp.Compare(a.by.number, b.by.number), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.rank(), b.rank())) > 0
+	return cmp.Or(cmp.Compare(a.by.number, b.by.number), cmp.Compare(a.epoch, b.epoch),
+		cmp.Compare(a.rank(), b.rank())) > 0
 }
 
 // furthestSkip exceeds the distance that a sequence moves in a run. The random positions of setval are much further apart,
@@ -203,7 +205,8 @@ func (s restoredState) sequenceProblem() string {
 		// The archive may already contain a later setval, which has not been acknowledged.
 		superseded := slices.ContainsFunc(moves[q], func(x reply) bool {
 			index := x.by.executed.setAt[setKey(x.kind, q.id, x.state)]
-			return continues(x) && (x.by.number > last.by.number || (x.by == last.by && (index > last.epoch || x.by.copied)))
+			return continues(x) &&
+				(x.by.number > last.by.number || (x.by == last.by && (index > last.epoch || x.by.copied)))
 		})
 		switch {
 		case !exists && !dropped[q]:
@@ -250,7 +253,8 @@ func (s restoredState) rowProblem(g *generation) string {
 			}
 
 			for _, c := range t.rows {
-				if c.Table == table && rows.Version == version && slices.ContainsFunc(c.Put, func(r engine.Row) bool { return !rows.Has(r) }) {
+				if c.Table == table && rows.Version == version &&
+					slices.ContainsFunc(c.Put, func(r engine.Row) bool { return !rows.Has(r) }) {
 					return fmt.Sprint("loses a part of the transaction ", t)
 				}
 			}

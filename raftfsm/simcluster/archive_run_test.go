@@ -93,7 +93,11 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 	c.think += 60 * time.Millisecond
 	c.trailingLogs = []uint64{2, c.trailingLogs, 1000}[rng.IntN(3)]
 	margin := []uint64{0, 100, 3000, 1, 40, archive.DefaultMargin}[c.seed%6]
-	r.cluster, r.options = c, archive.Options{Margin: &margin, PartBytes: 400 << rng.IntN(5), SnapshotAfter: 2000 << rng.IntN(4)}
+	r.cluster, r.options = c, archive.Options{
+		Margin:        &margin,
+		PartBytes:     400 << rng.IntN(5),
+		SnapshotAfter: 2000 << rng.IntN(4),
+	}
 	r.store = &storeServer{
 		run:      r,
 		rows:     memstore.New("archive"),
@@ -106,7 +110,8 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 		r.trial.adjust(r)
 	}
 
-	c.note("margin %d, parts of %d, snapshot after %d, latency %v", margin, r.options.PartBytes, r.options.SnapshotAfter, r.store.latency)
+	c.note("margin %d, parts of %d, snapshot after %d, latency %v",
+		margin, r.options.PartBytes, r.options.SnapshotAfter, r.store.latency)
 }
 
 // adopt connects a cluster to the store.
@@ -379,7 +384,10 @@ func (g *generation) branch(n *nemesis) {
 	g.dropping(&q) // The database may not exist yet.
 
 	g.clients.Go(func() {
-		_ = s.backend.CreateDatabase(l.ctx, 1, &engine.CreateDatabase{Database: info, Template: engine.PostgresDatabase})
+		_ = s.backend.CreateDatabase(l.ctx, 1, &engine.CreateDatabase{
+			Database: info,
+			Template: engine.PostgresDatabase,
+		})
 	})
 
 	for i := 0; i < 20 && n.over.Err() == nil; i++ {

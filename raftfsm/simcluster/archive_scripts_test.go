@@ -93,7 +93,8 @@ func loseUnderStoreFaults(g *generation) *generation {
 
 func loseUnderWrongClocks(g *generation) *generation {
 	for range 2 { // The second restore finds sequences that are ahead of the clock.
-		g.suffer(transfers, transfers, restarts, clockFaults, clockFaults, []fault{{"all clocks", 20, (*nemesis).setAllClocks}})
+		g.suffer(transfers, transfers, restarts, clockFaults, clockFaults,
+			[]fault{{"all clocks", 20, (*nemesis).setAllClocks}})
 		g = g.loseAndRestore()
 	}
 	return g
@@ -282,7 +283,9 @@ func (g *generation) replace(both func()) *generation {
 }
 
 func replaceRunningCluster(g *generation) *generation {
-	return g.replace(func() { g.injectFaults(4*time.Second, slices.Concat(transfers, restarts, zombies, calm, clockFaults)) })
+	return g.replace(func() {
+		g.injectFaults(4*time.Second, slices.Concat(transfers, restarts, zombies, calm, clockFaults))
+	})
 }
 
 // outliveLeases lets the replaced cluster run until it must have stopped renewing worker IDs and following the clock.

@@ -214,7 +214,9 @@ func (c storeClient) Count(ctx context.Context, at archive.Place, first, last ui
 	return n, err
 }
 
-func (c storeClient) Read(ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error) error {
+func (c storeClient) Read(
+	ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error,
+) error {
 	return c.call(ctx, func(symptom) error { return c.rows.Read(ctx, at, first, last, each) }, nil)
 }
 
@@ -256,7 +258,9 @@ func (c storeClient) Prune(ctx context.Context, at archive.Place, first uint64, 
 
 // faults returns the faults of the connections to the store.
 func (s *storeServer) faults() (list []fault) {
-	for i, name := range []string{"store refuses", "store hangs", "store is slow", "store loses replies", "store writes late"} {
+	for i, name := range []string{
+		"store refuses", "store hangs", "store is slow", "store loses replies", "store writes late",
+	} {
 		list = append(list, fault{name, 8, func(n *nemesis) {
 			affects := everyMember
 			who := "all"

@@ -93,7 +93,14 @@ func values(list []*operation) (some []*operation) {
 // guarantees describes the sequence to the checker. It omits CACHE, because sessions know which values were cached.
 func (q *seq) guarantees() seqhistory.Sequence {
 	p := q.params
-	return seqhistory.Sequence{Name: q.name, Start: p.Start, Increment: p.Increment, Min: p.Min, Max: p.Max, Resets: q.sets || p.Cycle}
+	return seqhistory.Sequence{
+		Name:      q.name,
+		Start:     p.Start,
+		Increment: p.Increment,
+		Min:       p.Min,
+		Max:       p.Max,
+		Resets:    q.sets || p.Cycle,
+	}
 }
 
 var historyOps = map[kind]seqhistory.Op{

@@ -48,7 +48,11 @@ func (t *script) read(v int64, epoch uint64) *operation {
 
 // audit returns the violations that the audit finds, assuming a log that executed every acknowledged request.
 func (t *script) audit(change func(*executed)) string {
-	x := &executed{sets: map[string]int{}, reserved: map[rangeKey][]sequence.Block{}, sessions: map[engine.SequenceID]map[uint64]bool{t.q.id: {2: true}}}
+	x := &executed{
+		sets:     map[string]int{},
+		reserved: map[rangeKey][]sequence.Block{},
+		sessions: map[engine.SequenceID]map[uint64]bool{t.q.id: {2: true}},
+	}
 	for _, o := range t.list {
 		x.reserved[rangeKey{t.q.id, o.epoch}] = []sequence.Block{{First: 1, Last: 1 << 40, Increment: 1}}
 		if o.kind == set {
@@ -61,7 +65,11 @@ func (t *script) audit(change func(*executed)) string {
 	}
 
 	var found []string
-	a := &audit{list: t.list, log: x, fail: func(text string, args ...any) { found = append(found, fmt.Sprintf(text, args...)) }}
+	a := &audit{
+		list: t.list,
+		log:  x,
+		fail: func(text string, args ...any) { found = append(found, fmt.Sprintf(text, args...)) },
+	}
 	a.run(&cluster{prelogMax: 50})
 	return strings.Join(found, "; ")
 }

@@ -219,7 +219,8 @@ func (c *cluster) assemble() bool {
 	if c.past == noPast {
 		return c.startMembers(ctx, c.members) && c.createObjects(ctx)
 	}
-	return c.startMembers(ctx, c.members[:1]) && c.createObjects(ctx) && c.writePast(ctx) && c.startMembers(ctx, c.members)
+	return c.startMembers(ctx, c.members[:1]) && c.createObjects(ctx) && c.writePast(ctx) &&
+		c.startMembers(ctx, c.members)
 }
 
 // startMembers starts the given members one after another, and waits until each is ready. The first is the founder.
@@ -356,7 +357,15 @@ func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand
 	if s == nil || l.over.Load() {
 		return false
 	}
-	x := &session{c: c, name: m.name + "-end", owner: 1<<28 | uint64(rng.IntN(1<<27)), rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}}
+	x := &session{
+		c:       c,
+		name:    m.name + "-end",
+		owner:   1<<28 | uint64(rng.IntN(1<<27)),
+		rng:     rng,
+		process: l,
+		on:      s.backend,
+		rest:    map[*seq]*rest{},
+	}
 	return x.next(ctx, q)
 }
 

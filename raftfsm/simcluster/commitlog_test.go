@@ -166,7 +166,8 @@ func (g *commitLog) replay() *executed {
 		for _, s := range g.snapshots[i] {
 			x.states++
 			if want := stateOf(fsm); !bytes.Equal(want, s.data) {
-				g.c.fail("at entry %d a node's state is not what the log says (%d and %d bytes)", i, len(s.data), len(want))
+				g.c.fail("at entry %d a node's state is not what the log says (%d and %d bytes)",
+					i, len(s.data), len(want))
 			}
 		}
 	}

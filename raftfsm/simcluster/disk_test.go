@@ -368,7 +368,9 @@ func (d *disk) Snapshots() raft.SnapshotStore { return (*snapshots)(d) }
 // snapshots implements raft.SnapshotStore on a disk.
 type snapshots disk
 
-func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	(*disk)(s).set(func(d *disk) {
 		close(d.snapshot)
 		d.snapshot = make(chan struct{})

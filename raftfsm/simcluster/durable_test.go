@@ -153,7 +153,9 @@ func TestLeaderSync(t *testing.T) {
 		}
 
 		t.Run(name, func(t *testing.T) {
-			runSeeds(t, 1, 3, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
+			runSeeds(t, 1, 3, func(seed uint64) *runResult {
+				return simulate(t, seed, options{script: script, adjust: adjust})
+			})
 		})
 	}
 }

@@ -60,11 +60,13 @@ type operation struct {
 }
 
 func (o *operation) String() string {
-	text := fmt.Sprintf("%6d-%6d %9.3f-%9.3f %-6s %-8s %-8s %s", o.call, o.ret, o.began.Seconds(), o.ended.Seconds(), o.session, o.kind, o.seq.name, o.outcome)
+	text := fmt.Sprintf("%6d-%6d %9.3f-%9.3f %-6s %-8s %-8s %s",
+		o.call, o.ret, o.began.Seconds(), o.ended.Seconds(), o.session, o.kind, o.seq.name, o.outcome)
 	switch o.kind {
 	case next:
 		if o.outcome == done {
-			text += fmt.Sprintf(" %d epoch %d cached %v block %d..%d", o.value, o.epoch, o.cached, o.block.First, o.block.Last)
+			text += fmt.Sprintf(" %d epoch %d cached %v block %d..%d",
+				o.value, o.epoch, o.cached, o.block.First, o.block.Last)
 		}
 		if o.unaided {
 			text += " offline"
@@ -119,7 +121,15 @@ func (h *history) tick() int64 { return h.clock.Add(1) }
 
 // begin records the start of a request.
 func (c *cluster) begin(s *session, k kind, q *seq) *operation {
-	o := &operation{session: s.name, process: s.process, kind: k, seq: q, began: time.Since(c.begun), ret: forever, outcome: unknown}
+	o := &operation{
+		session: s.name,
+		process: s.process,
+		kind:    k,
+		seq:     q,
+		began:   time.Since(c.begun),
+		ret:     forever,
+		outcome: unknown,
+	}
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	o.call = c.history.tick()
@@ -156,7 +166,8 @@ func (c *cluster) end(s *session, o *operation, err error) {
 func (c *cluster) note(text string, args ...any) {
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
-	c.history.notes = append(c.history.notes, fmt.Sprintf("%6d %9.3f %s", c.history.clock.Load(), time.Since(c.begun).Seconds(), fmt.Sprintf(text, args...)))
+	c.history.notes = append(c.history.notes, fmt.Sprintf("%6d %9.3f %s",
+		c.history.clock.Load(), time.Since(c.begun).Seconds(), fmt.Sprintf(text, args...)))
 }
 
 // fail records a violation.

@@ -83,7 +83,13 @@ func (r *keyRun) checkInvoices(name string, list []allocation, last int64) {
 
 func (r *keyRun) checkCalls(name string, calls []seqhistory.Call, last int64) {
 	end := time.Duration(forever)
-	calls = append(calls, seqhistory.Call{Op: seqhistory.Read, First: last, Begin: end, End: end, Source: "the final read"})
+	calls = append(calls, seqhistory.Call{
+		Op:     seqhistory.Read,
+		First:  last,
+		Begin:  end,
+		End:    end,
+		Source: "the final read",
+	})
 	if err := seqhistory.CheckCounter(name, calls).Err(); err != nil {
 		r.fail("%v", err)
 	}

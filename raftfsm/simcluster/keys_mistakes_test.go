@@ -72,7 +72,9 @@ type faultyNode struct {
 }
 
 // Execute implements forward.Node.
-func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command) (engine.Result, error) {
+func (n *faultyNode) Execute(
+	ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command,
+) (engine.Result, error) {
 	a, ok := c.(*engine.Allocate)
 	switch {
 	case !ok:
@@ -123,7 +125,11 @@ func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, a *engine
 
 	change := engine.ChangeKeys{Sequence: calls[0].ID.Sequence}
 	for i, c := range a.Calls {
-		change.Requests = append(change.Requests, counters.Request{Key: c.Keys[0], ID: c.Request, Value: r.Keys[i].Values[0]})
+		change.Requests = append(change.Requests, counters.Request{
+			Key:   c.Keys[0],
+			ID:    c.Request,
+			Value: r.Keys[i].Values[0],
+		})
 	}
 
 	_, err = n.Propose(ctx, &engine.Commit{Database: calls[0].ID.Database, Keys: []engine.ChangeKeys{change}})

@@ -28,7 +28,10 @@ func linearizable(q *seq, start sequence.State) porcupine.Model {
 			ahead := func(v int64) bool { return sign*v > sign*at.LastValue }
 			switch o.kind {
 			case next:
-				return ahead(o.value) || (o.value == at.LastValue && !at.IsCalled), sequence.State{LastValue: o.value, IsCalled: true}
+				return ahead(o.value) || (o.value == at.LastValue && !at.IsCalled), sequence.State{
+					LastValue: o.value,
+					IsCalled:  true,
+				}
 			case read:
 				is := sequence.State{LastValue: o.state.LastValue, IsCalled: o.state.IsCalled}
 				lost := is.IsCalled && (ahead(is.LastValue) || is.LastValue == at.LastValue)

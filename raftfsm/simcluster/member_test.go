@@ -344,7 +344,8 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 
 	// This is a false alarm or a real fault, unless the run has asked for it.
 	m := h.l.m
-	if (r.Message == "replicas differ" && m.c.wrong == nil) || (r.Message == "serving as leader" && m.saboteur.Struck()) {
+	if (r.Message == "replicas differ" && m.c.wrong == nil) ||
+		(r.Message == "serving as leader" && m.saboteur.Struck()) {
 		m.c.fail("%s logs: %s", m.name, attributes(r))
 	}
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {

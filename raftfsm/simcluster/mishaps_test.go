@@ -52,7 +52,9 @@ func (n *nemesis) disturbRequests() {
 			late = l.disk.awaitSnapshot
 		}
 
-		return []mishap{{lost: true}, {unanswered: true}, {before: d}, {after: d}, {late: late}, {lost: true, late: late}}[rng.IntN(6)]
+		return []mishap{
+			{lost: true}, {unanswered: true}, {before: d}, {after: d}, {late: late}, {lost: true, late: late},
+		}[rng.IntN(6)]
 	})()
 
 	n.wait(3 * n.failoverTime())
@@ -167,8 +169,13 @@ func (n *nemesis) failWrite() {
 
 // TestMishaps runs with frequent snapshots, and with few other faults than those of this file.
 func TestMishaps(t *testing.T) {
-	faults := append([]fault{{"crash", 2, (*nemesis).crash}, {"isolate", 2, (*nemesis).isolate}, {"transfer", 2, (*nemesis).transfer},
-		{"snapshot", 4, (*nemesis).snapshot}, {"lose volume", 2, (*nemesis).loseVolume}}, mishaps...)
+	faults := append([]fault{
+		{"crash", 2, (*nemesis).crash},
+		{"isolate", 2, (*nemesis).isolate},
+		{"transfer", 2, (*nemesis).transfer},
+		{"snapshot", 4, (*nemesis).snapshot},
+		{"lose volume", 2, (*nemesis).loseVolume},
+	}, mishaps...)
 
 	adjust := func(c *cluster) {
 		size := c.size
@@ -180,7 +187,9 @@ func TestMishaps(t *testing.T) {
 		c.trailingLogs = 1 + c.seed%8
 	}
 
-	runSeeds(t, 1, 6, func(seed uint64) *runResult { return simulate(t, seed, options{faults: faults, adjust: adjust}) })
+	runSeeds(t, 1, 6, func(seed uint64) *runResult {
+		return simulate(t, seed, options{faults: faults, adjust: adjust})
+	})
 }
 
 // TestBackoff aims at the requests that a leader builds after a pause, when its commit index and its term have changed.
@@ -210,7 +219,9 @@ func TestStrandedEntries(t *testing.T) {
 		n.strandEntries()
 	}
 
-	runSeeds(t, 1, 4, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
+	runSeeds(t, 1, 4, func(seed uint64) *runResult {
+		return simulate(t, seed, options{script: script, adjust: adjust})
+	})
 }
 
 // TestLateEntries delays the start of the log on its way to a new member, until that member installs a snapshot instead.
@@ -249,5 +260,7 @@ func TestLateEntries(t *testing.T) {
 		c.trailingLogs = 2
 	}
 
-	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
+	runSeeds(t, 1, 2, func(seed uint64) *runResult {
+		return simulate(t, seed, options{script: script, adjust: adjust})
+	})
 }

@@ -63,7 +63,14 @@ type host struct {
 func (n *network) boot(addr string, g *gate) *host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := &host{net: n, addr: addr, gate: g, incoming: make(chan net.Conn, 64), closed: make(chan struct{}), conns: map[*conn]struct{}{}}
+	h := &host{
+		net:      n,
+		addr:     addr,
+		gate:     g,
+		incoming: make(chan net.Conn, 64),
+		closed:   make(chan struct{}),
+		conns:    map[*conn]struct{}{},
+	}
 	n.hosts[addr] = h
 	return h
 }

@@ -27,7 +27,10 @@ func TestRejoin(t *testing.T) {
 					testskip.Slow(t, testskip.MoreCases)
 				}
 				runVariant(t, uint64(10*i+k), 1, func(seed uint64) *runResult {
-					return simulate(t, seed, options{adjust: rejoining, script: func(n *nemesis) { n.replaceFounder(at, f) }})
+					return simulate(t, seed, options{
+						adjust: rejoining,
+						script: func(n *nemesis) { n.replaceFounder(at, f) },
+					})
 				})
 			})
 		}
@@ -127,7 +130,9 @@ func TestRejoinAfterRedirect(t *testing.T) {
 		}
 
 		t.Run(name, func(t *testing.T) {
-			runVariant(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+			runVariant(t, 1, 1, func(seed uint64) *runResult {
+				return simulate(t, seed, options{adjust: rejoining, script: script})
+			})
 		})
 	}
 }
@@ -148,7 +153,9 @@ func TestJoinAfterRedirect(t *testing.T) {
 		c.net.redirect("", wrong)
 	}
 
-	runSeeds(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+	runSeeds(t, 1, 1, func(seed uint64) *runResult {
+		return simulate(t, seed, options{adjust: rejoining, script: script})
+	})
 }
 
 // TestReplacedVolumeReturns gives a member its old volume back, after its successor has acknowledged values that the
@@ -191,5 +198,7 @@ func TestReplacedVolumeReturns(t *testing.T) {
 		n.allocateOn(m)
 	}
 
-	runSeeds(t, 1, 3, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+	runSeeds(t, 1, 3, func(seed uint64) *runResult {
+		return simulate(t, seed, options{adjust: rejoining, script: script})
+	})
 }

@@ -68,7 +68,8 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 	for _, c := range t.rows {
 		whole := slices.Equal(c.Delete, gone[c.Table]) || (c.Clear && x.now[c.Table].Len() == len(c.Put))
 		if c.Touch && !(whole && slices.Equal(c.Put, added[c.Table])) {
-			fail("half a transaction: table %d has lost rows %v and got %d, by %v", c.Table, gone[c.Table], len(added[c.Table]), t)
+			fail("half a transaction: table %d has lost rows %v and got %d, by %v",
+				c.Table, gone[c.Table], len(added[c.Table]), t)
 		}
 	}
 

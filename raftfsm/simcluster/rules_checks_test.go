@@ -36,12 +36,23 @@ func voters(ids ...string) (c raft.Configuration) {
 func command(index, term uint64) *raft.Log { return &raft.Log{Index: index, Term: term} }
 
 func configuration(index, term uint64, ids ...string) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(voters(ids...))}
+	return &raft.Log{
+		Index: index,
+		Term:  term,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(voters(ids...)),
+	}
 }
 
 // entries returns a request with the given entries, which follow the entry prev.
 func entries(term uint64, prev entryID, commit uint64, list ...*raft.Log) *raft.AppendEntriesRequest {
-	return &raft.AppendEntriesRequest{Term: term, PrevLogEntry: prev.index, PrevLogTerm: prev.term, LeaderCommitIndex: commit, Entries: list}
+	return &raft.AppendEntriesRequest{
+		Term:              term,
+		PrevLogEntry:      prev.index,
+		PrevLogTerm:       prev.term,
+		LeaderCommitIndex: commit,
+		Entries:           list,
+	}
 }
 
 // These writes cannot fail.
@@ -80,7 +91,12 @@ func (p *puppet) enter(term uint64) {
 }
 
 func (p *puppet) grant(candidate *puppet, term uint64, last entryID) {
-	p.answer(&raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(candidate.id)}, Term: term, LastLogIndex: last.index, LastLogTerm: last.term},
+	p.answer(&raft.RequestVoteRequest{
+		RPCHeader:    raft.RPCHeader{ID: []byte(candidate.id)},
+		Term:         term,
+		LastLogIndex: last.index,
+		LastLogTerm:  last.term,
+	},
 		&raft.RequestVoteResponse{Term: term, Granted: true})
 }
 
@@ -141,7 +157,8 @@ var electionCases = []ruleCase{
 		c.grant(b, 3, entryID{3, 2})
 	}},
 	{"answers a request of term 1", func(a, b, c *puppet) { b.grant(c, 1, entryID{3, 2}) }},
-	{"campaigns in term 3", func(a, b, c *puppet) { c.send(&raft.RequestVoteRequest{Term: 3, LastLogIndex: 1, LastLogTerm: 1}) }},
+	{"campaigns in term 3",
+		func(a, b, c *puppet) { c.send(&raft.RequestVoteRequest{Term: 3, LastLogIndex: 1, LastLogTerm: 1}) }},
 	{"campaigns in term 3", func(a, b, c *puppet) {
 		c.enter(3)
 		c.send(&raft.RequestVoteRequest{Term: 3, LastLogIndex: 4, LastLogTerm: 2})
@@ -184,7 +201,8 @@ var logCases = []ruleCase{
 	{"does not have on disk", func(a, b, c *puppet) { b.accept(entries(2, entryID{3, 2}, 0, command(4, 2))) }},
 	{"which it has not stored", func(a, b, c *puppet) { c.accept(entries(2, entryID{1, 1}, 0)) }},
 	{"answers a request of term 1", func(a, b, c *puppet) { b.accept(entries(1, entryID{1, 1}, 0)) }},
-	{"rejects the entries", func(a, b, c *puppet) { b.answer(entries(2, entryID{3, 2}, 0), &raft.AppendEntriesResponse{Term: 2}) }},
+	{"rejects the entries",
+		func(a, b, c *puppet) { b.answer(entries(2, entryID{3, 2}, 0), &raft.AppendEntriesResponse{Term: 2}) }},
 	{"did not have it", func(a, b, c *puppet) { a.send(entries(2, entryID{3, 2}, 0, command(4, 3))) }},
 	{"has been deposed", func(a, b, c *puppet) {
 		b.enter(3)
@@ -248,7 +266,13 @@ var snapshotCases = []ruleCase{
 	{"uncommitted entry", func(a, b, c *puppet) { a.saveSnapshot(entryID{4, 2}, a.members) }},
 	{"with the members", func(a, b, c *puppet) { a.saveSnapshot(entryID{3, 2}, voters("A", "B")) }},
 	{"with the members", func(a, b, c *puppet) {
-		a.send(&raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 3, LastLogTerm: 2, Configuration: raft.EncodeConfiguration(a.members), ConfigurationIndex: 3})
+		a.send(&raft.InstallSnapshotRequest{
+			Term:               2,
+			LastLogIndex:       3,
+			LastLogTerm:        2,
+			Configuration:      raft.EncodeConfiguration(a.members),
+			ConfigurationIndex: 3,
+		})
 	}},
 	{"after one at 3", func(a, b, c *puppet) {
 		a.saveSnapshot(entryID{3, 2}, a.members)
@@ -260,17 +284,24 @@ var snapshotCases = []ruleCase{
 		c.store(command(2, 2))
 	}},
 	{"did not have it", func(a, b, c *puppet) {
-		a.send(&raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 9, LastLogTerm: 3, Configuration: raft.EncodeConfiguration(a.members)})
+		a.send(&raft.InstallSnapshotRequest{
+			Term:          2,
+			LastLogIndex:  9,
+			LastLogTerm:   3,
+			Configuration: raft.EncodeConfiguration(a.members),
+		})
 	}},
 	{"does not have on disk", func(a, b, c *puppet) {
-		b.answer(&raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 4, LastLogTerm: 2}, &raft.InstallSnapshotResponse{Term: 2, Success: true})
+		b.answer(&raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 4, LastLogTerm: 2},
+			&raft.InstallSnapshotResponse{Term: 2, Success: true})
 	}},
 }
 
 var membershipCases = []ruleCase{
 	{"", func(a, b, c *puppet) { a.store(configuration(5, 2, "A", "B")) }},
 	{"several voters at once", func(a, b, c *puppet) { a.store(configuration(5, 2, "A", "B", "D")) }},
-	{"before it has committed entry 5", func(a, b, c *puppet) { a.store(configuration(5, 2, "A", "B"), configuration(6, 2, "A")) }},
+	{"before it has committed entry 5",
+		func(a, b, c *puppet) { a.store(configuration(5, 2, "A", "B"), configuration(6, 2, "A")) }},
 	{"before it has committed entry 4", func(a, b, c *puppet) {
 		b.win(3, c, entryID{3, 2})
 		b.store(command(4, 3), configuration(5, 3, "A", "B"))

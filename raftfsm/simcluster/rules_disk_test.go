@@ -98,7 +98,8 @@ func (w *watcher) stores(i *image, entries []*raft.Log) {
 	name, term, prev := i.identity.Node, i.number(keyTerm), i.lastEntry()
 	w.acts(i)
 	if entries[0].Index != prev.index+1 {
-		w.fail("%s stores entry %d, but its log ends at %d and its snapshot at %d", name, entries[0].Index, i.last, i.base().index)
+		w.fail("%s stores entry %d, but its log ends at %d and its snapshot at %d",
+			name, entries[0].Index, i.last, i.base().index)
 		return
 	}
 
@@ -151,7 +152,8 @@ func (w *watcher) snapshots(i *image, meta raft.SnapshotMeta) {
 func (w *watcher) checkSnapshot(i *image, end entryID, got membership) {
 	if !w.isCommitted(end) {
 		w.fail("%s has a snapshot of the uncommitted entry %v", i.identity.Node, end)
-	} else if want := *w.record(end).members; len(want.servers) > 0 && (got.index != want.index || !slices.Equal(got.servers, want.servers)) {
+	} else if want := *w.record(end).members; len(want.servers) > 0 &&
+		(got.index != want.index || !slices.Equal(got.servers, want.servers)) {
 		w.fail("%s has a snapshot at index %d with the members %v instead of %v", i.identity.Node, end.index, got, want)
 	}
 }

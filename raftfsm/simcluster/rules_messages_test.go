@@ -37,7 +37,8 @@ func (w *watcher) sends(i *image, to string, request any) {
 		// Rule: a candidate has stored its term, and describes its log truthfully. A repeated request can be outdated.
 		last := entryID{r.LastLogIndex, r.LastLogTerm}
 		if r.Term > w.campaigned && (r.Term != i.number(keyTerm) || last != i.lastEntry()) {
-			w.fail("%s campaigns in term %d with the entry %v, but has stored term %d and the entry %v", i.identity.Node, r.Term, last, i.number(keyTerm), i.lastEntry())
+			w.fail("%s campaigns in term %d with the entry %v, but has stored term %d and the entry %v",
+				i.identity.Node, r.Term, last, i.number(keyTerm), i.lastEntry())
 		}
 		w.campaigned = max(w.campaigned, r.Term)
 	}
@@ -111,7 +112,8 @@ func (w *watcher) sendsEntries(i *image, l *leadership, a *raft.AppendEntriesReq
 	case commit > prev.index:
 		w.fail("%s commits entry %d with a request that verifies the log only up to %d", l.id, commit, prev.index)
 	case l.log[commit] != nil && !w.isCommitted(l.log[commit].entryID):
-		w.fail("%s commits entry %d before a quorum has acknowledged an entry of term %d from there on", l.id, commit, l.term)
+		w.fail("%s commits entry %d before a quorum has acknowledged an entry of term %d from there on",
+			l.id, commit, l.term)
 	}
 }
 
@@ -141,7 +143,8 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 		w.answersLeader(i, x.Term, x.Success, lastOf(r))
 
 		// Rule: a follower rejects a current request only if it lacks the predecessor. A compaction may hide that briefly.
-		if !x.Success && x.Term == r.Term && w.deletions == before.deletions && w.holds(i, entryID{r.PrevLogEntry, r.PrevLogTerm}) {
+		if !x.Success && x.Term == r.Term && w.deletions == before.deletions &&
+			w.holds(i, entryID{r.PrevLogEntry, r.PrevLogTerm}) {
 			w.fail("%s rejects the entries after %d, although it has that entry", i.identity.Node, r.PrevLogEntry)
 		}
 
@@ -173,7 +176,8 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 // checkTerm checks the term of a response. Rules: a request of an earlier term fails, and a later term is adopted.
 func (w *watcher) checkTerm(i *image, before arrival, asked, answered uint64, accepted bool) {
 	if answered < max(before.term, asked) || (accepted && answered != asked) {
-		w.fail("%s in term %d answers a request of term %d with term %d (accepted: %t)", i.identity.Node, before.term, asked, answered, accepted)
+		w.fail("%s in term %d answers a request of term %d with term %d (accepted: %t)",
+			i.identity.Node, before.term, asked, answered, accepted)
 	}
 }
 

@@ -25,7 +25,13 @@ type rules struct {
 }
 
 func newRules(fail func(string, ...any)) *rules {
-	return &rules{fail: fail, records: map[entryID]*logged{}, leaders: map[uint64]*leadership{}, votes: map[ballot]string{}, committed: chain{nil}}
+	return &rules{
+		fail:      fail,
+		records:   map[entryID]*logged{},
+		leaders:   map[uint64]*leadership{},
+		votes:     map[ballot]string{},
+		committed: chain{nil},
+	}
 }
 
 type entryID struct{ index, term uint64 }
@@ -141,7 +147,8 @@ func (g *rules) leads(i *image, term uint64) *leadership {
 
 func (g *rules) checkComplete(earlier, l *leadership) {
 	if earlier.term < l.term && earlier.commit > 0 && !l.log.has(earlier.log[earlier.commit].entryID) {
-		g.fail("%s leads term %d without entry %d, which term %d has committed", l.id, l.term, earlier.commit, earlier.term)
+		g.fail("%s leads term %d without entry %d, which term %d has committed",
+			l.id, l.term, earlier.commit, earlier.term)
 	}
 }
 
@@ -172,8 +179,10 @@ func (g *rules) link(prev *logged, entry *raft.Log) *logged {
 // content and the same predecessor (Log Matching), and a new entry extends the log of its term's leader.
 func (g *rules) sees(i *image, prev entryID, entry *raft.Log) {
 	if r := g.records[idOf(entry)]; r != nil {
-		if (r.entry != nil && (r.entry.Type != entry.Type || !bytes.Equal(r.entry.Data, entry.Data))) || (r.prev != nil && r.prev.entryID != prev) {
-			g.fail("%s has entry %v after %v, but that entry has had another content or predecessor", i.identity.Node, r.entryID, prev)
+		if (r.entry != nil && (r.entry.Type != entry.Type || !bytes.Equal(r.entry.Data, entry.Data))) ||
+			(r.prev != nil && r.prev.entryID != prev) {
+			g.fail("%s has entry %v after %v, but that entry has had another content or predecessor",
+				i.identity.Node, r.entryID, prev)
 		}
 		return
 	}
@@ -181,7 +190,8 @@ func (g *rules) sees(i *image, prev entryID, entry *raft.Log) {
 	l := g.leads(i, entry.Term)
 	last := l.log[l.log.last()]
 	if last.entryID != prev || entry.Index != prev.index+1 {
-		g.fail("%s creates entry %v after %v, but the leader's log ends with %v", i.identity.Node, idOf(entry), prev, last.entryID)
+		g.fail("%s creates entry %v after %v, but the leader's log ends with %v",
+			i.identity.Node, idOf(entry), prev, last.entryID)
 		return
 	}
 

@@ -42,7 +42,16 @@ func (c *cluster) client(m *member, number int) {
 			continue
 		}
 
-		x := &session{c: c, name: fmt.Sprintf("%s%d.%d", m.name, number, n), owner: uint64(n)<<8 | uint64(number) | 1<<20, rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}, nextvalOnly: number == 0 || c.nextvalOnly}
+		x := &session{
+			c:           c,
+			name:        fmt.Sprintf("%s%d.%d", m.name, number, n),
+			owner:       uint64(n)<<8 | uint64(number) | 1<<20,
+			rng:         rng,
+			process:     l,
+			on:          s.backend,
+			rest:        map[*seq]*rest{},
+			nextvalOnly: number == 0 || c.nextvalOnly,
+		}
 		for !c.quiet.Load() && !l.over.Load() {
 			l.sessions.wait()
 			x.step()
@@ -286,7 +295,8 @@ func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
 	if !ok {
 		return sqlstate.Errorf(sqlstate.UndefinedTable, "%s is gone", q.name)
 	}
-	if err := tx.AlterSequence(def, engine.Definition{Params: def.Params, State: o.state, Restarted: true}, at); err != nil {
+	if err := tx.AlterSequence(def, engine.Definition{Params: def.Params, State: o.state, Restarted: true},
+		at); err != nil {
 		return err
 	}
 
@@ -331,10 +341,17 @@ func (s *session) make(ctx context.Context, q *seq) error {
 		Definition:  engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}},
 	})
 	if err == nil && q.timed {
-		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, TimeEpoch: simLayout.Epoch, Shift: simLayout.Shift}})
+		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{
+			Values:    engine.TimeValues,
+			TimeEpoch: simLayout.Epoch,
+			Shift:     simLayout.Shift,
+		}})
 	}
 	if err == nil && q.shuffled {
-		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}}})
+		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{
+			Values: engine.ShuffledValues,
+			Secret: [16]byte{1},
+		}})
 	}
 	if err == nil && (q.offline != 0 || q.perNode) {
 		err = labelOffline(tx, oid, q.offline)

@@ -243,7 +243,8 @@ func TestSim(t *testing.T) {
 			s.record(t, seed)
 		}
 		if n := seed - first + 1; n%100 == 0 {
-			fmt.Fprintf(os.Stderr, "%d seeds in %v: %d requests, %d values, %d changes of rows, %d states compared, %d failed, slowest recovery %v\n",
+			fmt.Fprintf(os.Stderr,
+				"%d seeds in %v: %d requests, %d values, %d changes of rows, %d states compared, %d failed, slowest recovery %v\n",
 				n, time.Since(begun).Round(time.Second), ops, vals, changes, states, failed, slowest)
 		}
 		if failed >= 20 || (failed > 0 && flag.Lookup("test.failfast").Value.String() == "true") {

@@ -108,7 +108,10 @@ func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 // those of TestFocused.
 func TestTimeOrder(t *testing.T) {
 	quick := []string{"wrong-clocks"}
-	for name, x := range testskip.NamedCases(t, quick, map[string]timeTrial{"wrong-clocks": wrongClocks, "crash-loop": crashLoops}) {
+	for name, x := range testskip.NamedCases(t, quick, map[string]timeTrial{
+		"wrong-clocks": wrongClocks,
+		"crash-loop":   crashLoops,
+	}) {
 		t.Run(name, func(t *testing.T) {
 			runVariant(t, 1, 1, func(seed uint64) *runResult { return x.run(t, seed) })
 		})

@@ -113,7 +113,8 @@ func (j *rejoin) observe(l *process, i *image) {
 
 	if l.m != j.m {
 		servers, index := i.configuration()
-		switch k := slices.IndexFunc(servers, func(s raft.Server) bool { return peer.NameOf(string(s.ID)) == j.m.name }); {
+		switch k := slices.IndexFunc(servers,
+			func(s raft.Server) bool { return peer.NameOf(string(s.ID)) == j.m.name }); {
 		case k < 0:
 			j.reach(removed)
 		case servers[k].Suffrage != raft.Voter:
@@ -210,7 +211,10 @@ var secondFaults = []secondFault{
 }
 
 // nextLosses are tolerable only when the joining node is ready and no other fault is active.
-var nextLosses = []secondFault{{"wipe-leader", theLeader, (*nemesis).wipe}, {"wipe-follower", aFollower, (*nemesis).wipe}}
+var nextLosses = []secondFault{
+	{"wipe-leader", theLeader, (*nemesis).wipe},
+	{"wipe-follower", aFollower, (*nemesis).wipe},
+}
 
 func theJoiner(_ *nemesis, joiner *member) *member { return joiner }
 

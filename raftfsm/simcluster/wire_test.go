@@ -153,14 +153,24 @@ func (w *wire) send(to raft.ServerID, request, response any, call func() error) 
 	return err
 }
 
-func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (w *wire) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	return w.send(id, a, r, func() error { return w.Network.AppendEntries(id, to, a, r) })
 }
 
-func (w *wire) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, a *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
+func (w *wire) InstallSnapshot(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	a *raft.InstallSnapshotRequest,
+	r *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	return w.send(id, a, r, func() error { return w.Network.InstallSnapshot(id, to, a, r, data) })
 }
 
-func (w *wire) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+func (w *wire) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse,
+) error {
 	return w.send(id, a, r, func() error { return w.Network.RequestVote(id, to, a, r) })
 }

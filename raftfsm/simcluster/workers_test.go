@@ -31,7 +31,11 @@ func (c *cluster) workerClient(renewals int) {
 			return nil, 0, false
 		}
 		until = time.Since(c.begun) + period
-		ids, err := s.backend.Workers(l.ctx, engine.PostgresDatabase, engine.WorkerRequest{Do: do, ID: id, Role: engine.BootstrapSuperuser})
+		ids, err := s.backend.Workers(l.ctx, engine.PostgresDatabase, engine.WorkerRequest{
+			Do:   do,
+			ID:   id,
+			Role: engine.BootstrapSuperuser,
+		})
 		return ids, until, err == nil && !l.over.Load()
 	}
 

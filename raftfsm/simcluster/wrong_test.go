@@ -20,7 +20,9 @@ func TestWrongReplica(t *testing.T) {
 	kinds := []sabotage.Kind{sabotage.Skip, sabotage.Change}
 	for i, kind := range testskip.Cases(t, kinds[:1], kinds) {
 		t.Run(string(kind), func(t *testing.T) {
-			runVariant(t, uint64(1+1000*i), 3, func(seed uint64) *runResult { return simulateWrongReplica(t, seed, kind) })
+			runVariant(t, uint64(1+1000*i), 3, func(seed uint64) *runResult {
+				return simulateWrongReplica(t, seed, kind)
+			})
 		})
 	}
 }
@@ -81,7 +83,8 @@ func (c *cluster) healthy() []*member { return c.except(c.wrong) }
 func (c *cluster) finishWrong(ctx context.Context) {
 	contained := func() bool {
 		_, s := c.wrong.open()
-		return s != nil && s.node.Health().Reason == peer.ReasonDiffers && !slices.ContainsFunc(c.healthy(), func(m *member) bool { return !m.ready() })
+		return s != nil && s.node.Health().Reason == peer.ReasonDiffers &&
+			!slices.ContainsFunc(c.healthy(), func(m *member) bool { return !m.ready() })
 	}
 	if !c.until(ctx, contained) {
 		c.fail("%s is not the only node that differs after %v", c.wrong.name, recoveryTimeout)

@@ -105,9 +105,12 @@ func (c *comparison) compareObjects(database engine.OID) {
 				continue
 			}
 
-			group = c.group(i, func(j int) bool { return theirs(j).definition != nil && own.privileges.Equal(theirs(j).privileges) })
+			group = c.group(i, func(j int) bool {
+				return theirs(j).definition != nil && own.privileges.Equal(theirs(j).privileges)
+			})
 			if group != "" {
-				c.add(group, "the privileges "+formatACL(catalog, own.privileges)+" on "+describe(catalog, db, o)+own.changed())
+				c.add(group, "the privileges "+formatACL(catalog, own.privileges)+
+					" on "+describe(catalog, db, o)+own.changed())
 			}
 		}
 	}

@@ -54,7 +54,8 @@ Only in n1 (NOT KEPT):
 	}
 
 	// Positions and versions are no differences, and neither are seqd's own markers.
-	same := withRows([]string{"1"}, table(3000, "t", 7, readable), table(3001, "old\x1b", 6, nil), engine.SecretUsedMarker(first.Sequence))
+	same := withRows([]string{"1"}, table(3000, "t", 7, readable), table(3001, "old\x1b", 6, nil),
+		engine.SecretUsedMarker(first.Sequence))
 	same.Apply(9, &engine.SkipAll{Steps: 100})
 	if got := Compare(replicas(reverted, same)); !strings.HasPrefix(got, "All data directories have the same") {
 		t.Errorf("equal replicas differ:\n%s", got)

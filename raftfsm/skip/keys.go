@@ -46,7 +46,8 @@ func (k Suspended) String() string {
 		names = append(names, quote(db.Name))
 	}
 
-	printList(b, "databases in which every nextval with a key fails until you resume its sequence", len(k.databases), names)
+	printList(b, "databases in which every nextval with a key fails until you resume its sequence",
+		len(k.databases), names)
 	names = nil
 	count := 0
 

@@ -74,7 +74,8 @@ func TestMergeGoesByNames(t *testing.T) {
 	here, _ := s.Position(first)
 
 	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
-	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 3 more\n") {
+	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() ||
+		!strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 3 more\n") {
 		t.Errorf("positions %+v and %+v; %s", here.State, both.State, m)
 	}
 }
@@ -109,7 +110,11 @@ func TestMergeListsWhatPositionsHide(t *testing.T) {
 func TestMergeOfKeys(t *testing.T) {
 	withKeys := func(offset uint64, keys ...engine.KeyValue) *engine.Store {
 		s := newStore(t, ascending, 5, []string{"s"}, logtest.KeysExtension())
-		c := &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{{Sequence: first.Sequence, Load: keys, MinOffset: offset}}}
+		c := &engine.Commit{
+			Database: first.Database,
+			KeyRoom:  engine.UnlimitedRoom,
+			Keys:     []engine.ChangeKeys{{Sequence: first.Sequence, Load: keys, MinOffset: offset}},
+		}
 		if err := s.Apply(2, c).Err; err != nil {
 			t.Fatal(err)
 		}
@@ -119,8 +124,15 @@ func TestMergeOfKeys(t *testing.T) {
 	key := func(key string, last int64) engine.KeyValue { return engine.KeyValue{Key: key, Value: last} }
 	s := withKeys(0, key("ahead", 9), key("behind", 1))
 	other := withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
-	request := engine.ChangeKeys{Sequence: first.Sequence, Requests: []counters.Request{{Key: "new", ID: "order 7", Value: 2}}}
-	other.Apply(3, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{request}})
+	request := engine.ChangeKeys{
+		Sequence: first.Sequence,
+		Requests: []counters.Request{{Key: "new", ID: "order 7", Value: 2}},
+	}
+	other.Apply(3, &engine.Commit{
+		Database: first.Database,
+		KeyRoom:  engine.UnlimitedRoom,
+		Keys:     []engine.ChangeKeys{request},
+	})
 	m := Merge(s, 9, replicas(other))
 
 	if v, _ := s.Counters(first).Request("new", "order 7"); v != 2 {
@@ -150,7 +162,11 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		}
 
 		s := newStore(t, p, 5, []string{"s"}, logtest.KeysExtension())
-		err := s.Apply(2, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{change}}).Err
+		err := s.Apply(2, &engine.Commit{
+			Database: first.Database,
+			KeyRoom:  engine.UnlimitedRoom,
+			Keys:     []engine.ChangeKeys{change},
+		}).Err
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,9 +205,11 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		var list strings.Builder
 		must.OK(t, m.WriteChecklist(&list))
 
-		listed := strings.Count(m.String(), "is left out") == x.conflicts && strings.Count(list.String(), "request_omitted") == x.conflicts
+		listed := strings.Count(m.String(), "is left out") == x.conflicts &&
+			strings.Count(list.String(), "request_omitted") == x.conflicts
 		if strings.Join(got, " ") != x.want || !m.Complete() || !listed {
-			t.Errorf("%s: got the requests %s, want %s and %d conflicts; %s%s", x.name, got, x.want, x.conflicts, m, &list)
+			t.Errorf("%s: got the requests %s, want %s and %d conflicts; %s%s",
+				x.name, got, x.want, x.conflicts, m, &list)
 		}
 	}
 

@@ -39,7 +39,9 @@ func TestSkipCoversOfflineCaches(t *testing.T) {
 	}{
 		{"idle", ascending, Plan{Largest: 33}, 4096 + 16<<22, 4096},
 		{"small range", integer, Plan{Largest: 33}, 4096 + 16*(1<<21-1), 4096},
-		{"raised --prelog-max", ascending, Plan{Largest: 33, Rates: []engine.SequenceRate{{ID: first, PerDay: 10_000 * 86400}}}, 4096 + 16*45_000_000, 4096},
+		{"raised --prelog-max", ascending,
+			Plan{Largest: 33, Rates: []engine.SequenceRate{{ID: first, PerDay: 10_000 * 86400}}},
+			4096 + 16*45_000_000, 4096},
 		{"--skip", ascending, Plan{Steps: new(uint64(7))}, 7, 7},
 	} {
 		s := offlineStore(t, c.params, engine.MaxOffline)

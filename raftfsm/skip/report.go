@@ -43,13 +43,17 @@ type list struct {
 // concerns holds two texts for each reason to check a sequence: its keyword in the checklist file and its heading
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
-	exhausted:     {"exhausted", "sequences that are exhausted or no longer fit a column; extend the range or the column's type"},
-	capped:        {"capped", "sequences too close to their limits to be advanced far enough, which may return duplicates"},
-	belowEstimate: {"below_estimate", "sequences for which --skip is below the estimated use, which may return duplicates"},
-	aheadOfClock:  {"ahead_of_clock", "time-ordered sequences that were ahead of the clock, whose advance may be too small"},
-	cycles:        {"cycle", "sequences with CYCLE, which may have wrapped around to values in use"},
-	noRate:        {"no_rate", "sequences with no recorded rate, whose advance may be too small"},
-	shortHistory:  {"short_history", "sequences with less than a day of history, whose advance may be too small"},
+	exhausted: {"exhausted",
+		"sequences that are exhausted or no longer fit a column; extend the range or the column's type"},
+	capped: {"capped",
+		"sequences too close to their limits to be advanced far enough, which may return duplicates"},
+	belowEstimate: {"below_estimate",
+		"sequences for which --skip is below the estimated use, which may return duplicates"},
+	aheadOfClock: {"ahead_of_clock",
+		"time-ordered sequences that were ahead of the clock, whose advance may be too small"},
+	cycles:       {"cycle", "sequences with CYCLE, which may have wrapped around to values in use"},
+	noRate:       {"no_rate", "sequences with no recorded rate, whose advance may be too small"},
+	shortHistory: {"short_history", "sequences with less than a day of history, whose advance may be too small"},
 }
 
 // isSettledByHold reports whether the concern is only that the estimate has little to rely on. seqd advance, which ends
@@ -118,7 +122,8 @@ func (r *Report) String() string {
 	printList(b, "tables that may be out of date, so a counter in a row would return duplicates", tables, names)
 	r.offline.print(b)
 	if r.hasWorkerIDs() {
-		b.WriteString(check + "stop all processes that hold worker IDs before you start this node, or it may lease their IDs again.\n")
+		b.WriteString(check +
+			"stop all processes that hold worker IDs before you start this node, or it may lease their IDs again.\n")
 	}
 
 	return b.String()
@@ -150,9 +155,11 @@ func (r *Report) printSummary(b *strings.Builder) {
 		fmt.Fprintf(b, "%s %s by %s (--skip), in addition to any values that were reserved but not used\n",
 			verb, phrase.Count(r.Sequences, "sequence"), phrase.Count(*r.plan.Steps, "value"))
 	case r.Least == r.Most:
-		fmt.Fprintf(b, "%s %s by %s\n", verb, phrase.Count(r.Sequences-r.timed, "sequence"), phrase.Count(r.Most, "value"))
+		fmt.Fprintf(b, "%s %s by %s\n",
+			verb, phrase.Count(r.Sequences-r.timed, "sequence"), phrase.Count(r.Most, "value"))
 	default:
-		fmt.Fprintf(b, "%s %d sequences (smallest advance: %s, largest: %d values)\n", verb, r.Sequences-r.timed, phrase.Count(r.Least, "value"), r.Most)
+		fmt.Fprintf(b, "%s %d sequences (smallest advance: %s, largest: %d values)\n",
+			verb, r.Sequences-r.timed, phrase.Count(r.Least, "value"), r.Most)
 	}
 }
 
@@ -181,7 +188,8 @@ func (r *Report) tables(yield func(*engine.Database, *engine.Table) bool) {
 	for _, empty := range []bool{false, true} {
 		for db := range contents.Catalog.Databases {
 			for t := range db.Tables {
-				if t.View == nil && !db.IsKeysTable(t) && (contents.Rows(db.OID, t.OID).Len() == 0) == empty && !yield(db, t) {
+				if t.View == nil && !db.IsKeysTable(t) && (contents.Rows(db.OID, t.OID).Len() == 0) == empty &&
+					!yield(db, t) {
 					return
 				}
 			}

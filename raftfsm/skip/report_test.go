@@ -8,7 +8,13 @@ import (
 )
 
 func TestReportOmitsTablesOfKeys(t *testing.T) {
-	extension := &engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0", Schema: 1002, Owner: 10}
+	extension := &engine.Extension{
+		OID:     engine.ExtensionOID(engine.KeysExtension),
+		Name:    engine.KeysExtension,
+		Version: "1.0",
+		Schema:  1002,
+		Owner:   10,
+	}
 	s := newStore(t, ascending, 5, []string{"s"}, extension.Object(), &engine.Schema{OID: 1003, Name: "app"},
 		&engine.Table{OID: 3000, Schema: 1002, Name: engine.KeysTable},
 		&engine.Table{OID: 3001, Schema: 1002, Name: engine.RequestsTable},
@@ -16,7 +22,8 @@ func TestReportOmitsTablesOfKeys(t *testing.T) {
 
 	r := Plan{Now: now}.Apply(s, 1<<22)
 	for _, text := range []string{r.String(), checklist(t, r)} {
-		if strings.Contains(text, "public.sequence_") || !strings.Contains(text, "app.sequence_keys") || strings.Contains(text, "shuffled") {
+		if strings.Contains(text, "public.sequence_") || !strings.Contains(text, "app.sequence_keys") ||
+			strings.Contains(text, "shuffled") {
 			t.Errorf("unexpected report:\n%s", text)
 		}
 	}
@@ -29,7 +36,10 @@ func TestReportMarksShuffledSequences(t *testing.T) {
 	tx := engine.Begin(s.Catalog(), first.Database, nil)
 	def, _ := tx.Database().SequenceByOID(first.Sequence)
 	next := *def
-	next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}}}
+	next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+		Values: engine.ShuffledValues,
+		Secret: [16]byte{1},
+	}}
 
 	pos, _ := s.Position(first)
 	if err := tx.SetOptions(&next, pos); err != nil {

@@ -30,7 +30,9 @@ type keyValue struct {
 
 // mergeRequests adds the requests that only theirs has to a change of ours. If "later" is set, they replace the requests
 // with which they conflict. Otherwise they are left out.
-func mergeRequests(change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs *counters.Set, later bool) (conflicts []conflict) {
+func mergeRequests(
+	change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs *counters.Set, later bool,
+) (conflicts []conflict) {
 	var added []counters.Request
 	owners := map[keyValue]string{} // The request of ours that has an added value, or "".
 	cursor := theirs.RequestCursor()
@@ -83,8 +85,9 @@ func mergeRequests(change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs
 func printConflicts(b *strings.Builder, conflicts []conflict) {
 	var lines []string
 	for _, c := range conflicts[:min(len(conflicts), shown)] {
-		lines = append(lines, fmt.Sprintf("%s: %s, key %q: request %q with the value %d is left out, and request %q keeps the value %d",
-			c.db, c.sequence, c.kept.Key, c.request.ID, c.request.Value, c.kept.ID, c.kept.Value))
+		lines = append(lines,
+			fmt.Sprintf("%s: %s, key %q: request %q with the value %d is left out, and request %q keeps the value %d",
+				c.db, c.sequence, c.kept.Key, c.request.ID, c.request.Value, c.kept.ID, c.kept.Value))
 	}
 	printList(b, "request IDs that conflict between the data directories", len(conflicts), lines)
 }

@@ -40,7 +40,11 @@ func newStore(t *testing.T, p sequence.Params, last int64, names []string, objec
 		for i, name := range names {
 			id := engine.SequenceID{Database: db, Sequence: first.Sequence + engine.OID(i)}
 			must(r.In(db, &engine.Sequence{OID: id.Sequence, Schema: 1002, Name: name, Params: p}))
-			must(r.Position(id, engine.Position{State: sequence.State{LastValue: last, IsCalled: true}, Epoch: 1, Serial: 1}))
+			must(r.Position(id, engine.Position{
+				State:  sequence.State{LastValue: last, IsCalled: true},
+				Epoch:  1,
+				Serial: 1,
+			}))
 		}
 
 		for _, o := range objects {
@@ -140,7 +144,17 @@ func TestSkipFitsTheColumn(t *testing.T) {
 		Schema: 1002,
 		Name:   "t",
 		Columns: []engine.Column{
-			{Name: "id", Type: smallint, Typmod: -1, Default: &engine.Default{OID: 5001, Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{first.Sequence}}}},
+			{
+				Name:   "id",
+				Type:   smallint,
+				Typmod: -1,
+				Default: &engine.Default{
+					OID:       5001,
+					Pieces:    []string{"nextval(", ")"},
+					Sequences: []engine.OID{first.Sequence},
+				},
+			},
+		},
 	}
 	if r := (Plan{}).Apply(newStore(t, ascending, 1, []string{"s"}, table), 9); r.Most != 32766/2 {
 		t.Error(r)
@@ -157,8 +171,14 @@ func TestReport(t *testing.T) {
 	s := newStore(t, ascending, 1, names, table, (&engine.WorkerID{Number: engine.LastToken, Token: 1}).Object())
 	r := Plan{Written: now.Add(-time.Hour), Now: now}.Apply(s, 9)
 	text := r.String()
-	for _, want := range []string{"1h0m0s", "Advanced 2000 sequences by 524288 values", " and 1997 more", `b: public."Counters"`, "worker IDs",
-		`a: public.U&"evil\+00001B[2J\+00000A\+000009\+00202E\+00005C"""; `} {
+	for _, want := range []string{
+		"1h0m0s",
+		"Advanced 2000 sequences by 524288 values",
+		" and 1997 more",
+		`b: public."Counters"`,
+		"worker IDs",
+		`a: public.U&"evil\+00001B[2J\+00000A\+000009\+00202E\+00005C"""; `,
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %s in:\n%s", want, text)
 		}
@@ -174,7 +194,9 @@ func TestReport(t *testing.T) {
 func TestSkipBackStopsTheProcess(t *testing.T) {
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1000, Cache: 1}
 	names := []string{"orders"}
-	details := invarianttest.Stops(t, invariant.NeverBack, func() { assertForward(newStore(t, p, 100, names), newStore(t, p, 99, names)) })
+	details := invarianttest.Stops(t, invariant.NeverBack, func() {
+		assertForward(newStore(t, p, 100, names), newStore(t, p, 99, names))
+	})
 	if !strings.Contains(details, `"orders"`) || !strings.Contains(details, "LastValue:99") {
 		t.Errorf("the message %q does not name the sequence and its position", details)
 	}

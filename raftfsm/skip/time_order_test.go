@@ -25,7 +25,8 @@ func TestTimeOrderedSequence(t *testing.T) {
 		{"ahead of the clock", now.Add(time.Hour), now, nil, now.Add(time.Hour + 2*time.Second), "ahead_of_clock"},
 		{"ahead of the clock, --skip 0", now, now, &zero, now, "ahead_of_clock"},
 		{"this clock is behind", written, written.Add(-time.Hour), nil, written.Add(2 * time.Second), "ahead_of_clock"},
-		{"this clock is beyond the limit", written, now.AddDate(100, 0, 0), nil, written.Add(2 * time.Second), "exhausted"},
+		{"this clock is beyond the limit", written, now.AddDate(100, 0, 0), nil,
+			written.Add(2 * time.Second), "exhausted"},
 	} {
 		p := ascending
 		p.Max = 1<<53 - 1
@@ -34,7 +35,11 @@ func TestTimeOrderedSequence(t *testing.T) {
 		tx := engine.Begin(s.Catalog(), first.Database, nil)
 		def, _ := tx.Database().SequenceByOID(first.Sequence)
 		next := *def
-		next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, TimeEpoch: layout.Epoch, Shift: layout.Shift}}
+		next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+			Values:    engine.TimeValues,
+			TimeEpoch: layout.Epoch,
+			Shift:     layout.Shift,
+		}}
 
 		pos, _ := s.Position(first)
 		if err := tx.SetOptions(&next, pos); err != nil {
@@ -58,7 +63,8 @@ func TestTimeOrderedSequence(t *testing.T) {
 		}
 
 		text := r.String()
-		if c.steps == nil && !strings.Contains(text, "Advanced 1 time-ordered sequence to the current time\nAdvanced 1 sequence by") {
+		if c.steps == nil &&
+			!strings.Contains(text, "Advanced 1 time-ordered sequence to the current time\nAdvanced 1 sequence by") {
 			t.Errorf("%s:\n%s", c.name, text)
 		}
 	}

@@ -12,7 +12,13 @@ import (
 // TestCopyIsPlainJSON compares the two functions with encoding/json, which earlier releases use.
 func TestCopyIsPlainJSON(t *testing.T) {
 	rows := []*row{{At: 5, SequenceUse: engine.SequenceUse{Values: 7}}, {Serial: 9}}
-	for _, want := range []Copy{{Life: 1}, {Cluster: "c", Serial: 9, Rows: rows, Reports: map[uint64]uint64{1: 2}, Who: []uint32{3}}} {
+	for _, want := range []Copy{{Life: 1}, {
+		Cluster: "c",
+		Serial:  9,
+		Rows:    rows,
+		Reports: map[uint64]uint64{1: 2},
+		Who:     []uint32{3},
+	}} {
 		var got Copy
 		b, err := want.Encode()
 		must.OK(t, err)

@@ -20,7 +20,11 @@ func TestQuietRoleKeepsItsStatistics(t *testing.T) {
 	table := ownedByDatabase()
 	use := func(database, seq engine.OID) {
 		table.Count(func() []allocator.Use {
-			return []allocator.Use{{ID: engine.SequenceID{Database: database, Sequence: seq}, Position: at(1), Allocated: 1}}
+			return []allocator.Use{{
+				ID:        engine.SequenceID{Database: database, Sequence: seq},
+				Position:  at(1),
+				Allocated: 1,
+			}}
 		})
 	}
 

@@ -55,7 +55,8 @@ func TestOutdatedCopy(t *testing.T) {
 		copied(t, first, second)
 		second.Begin("c", state(at(test.position)), test.released)
 		u := one(t, second)
-		if u.Values != test.values || u.Skipped[engine.SkippedByLeader] != test.skipped || u.Estimated != test.estimated {
+		if u.Values != test.values || u.Skipped[engine.SkippedByLeader] != test.skipped ||
+			u.Estimated != test.estimated {
 			t.Errorf("%+v: got %+v", test, u)
 		}
 	}

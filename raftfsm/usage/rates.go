@@ -45,7 +45,12 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 			perSecond = max(perSecond, r.Sums[i]/(span*-math.Expm1(-observed/span)))
 		}
 
-		rates = append(rates, engine.SequenceRate{ID: r.ID, PerDay: roundUp(perSecond * spans[day]), Burst: roundUp(burst), Observed: uint64(observed)})
+		rates = append(rates, engine.SequenceRate{
+			ID:       r.ID,
+			PerDay:   roundUp(perSecond * spans[day]),
+			Burst:    roundUp(burst),
+			Observed: uint64(observed),
+		})
 	}
 
 	return rates

@@ -183,7 +183,8 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 // them in its last second. For a time-ordered sequence, nearly all of the values are jumps, which are not counted.
 func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool, gap *Gap) bool {
 	known := r.Position
-	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
+	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue &&
+		known.State.IsCalled == pos.State.IsCalled {
 		return false
 	}
 

@@ -18,7 +18,8 @@ var id = engine.SequenceID{Database: 5, Sequence: 16384}
 type state engine.Position
 
 func (s state) Sequence(q engine.SequenceID) (*engine.Sequence, engine.Position, bool) {
-	return &engine.Sequence{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}}, engine.Position(s), q == id
+	return &engine.Sequence{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}},
+		engine.Position(s), q == id
 }
 
 func (state) Catalog() *engine.Catalog { return engine.NewCatalog() }
@@ -77,7 +78,8 @@ func TestSuccessor(t *testing.T) {
 	draw(second, 1, 36, 9)
 
 	u := one(t, second)
-	if u.Values != 3 || u.Skipped != [engine.SkipReasons]int64{engine.SkippedByLeader: 32, engine.SkippedBySession: 1} ||
+	if u.Values != 3 ||
+		u.Skipped != [engine.SkipReasons]int64{engine.SkippedByLeader: 32, engine.SkippedBySession: 1} ||
 		u.Position.State.LastValue != 36 || u.By != (engine.Holder{}) {
 		t.Errorf("%+v", u)
 	}
@@ -184,7 +186,11 @@ func TestMaxRows(t *testing.T) {
 	table := begin(0)
 	for i := range maxRows + 10 {
 		table.Count(func() []allocator.Use {
-			return []allocator.Use{{ID: engine.SequenceID{Database: 5, Sequence: engine.OID(i)}, Position: at(1), Allocated: 1}}
+			return []allocator.Use{{
+				ID:        engine.SequenceID{Database: 5, Sequence: engine.OID(i)},
+				Position:  at(1),
+				Allocated: 1,
+			}}
 		})
 	}
 

@@ -45,9 +45,13 @@ func TestLeaseIsConfirmedOnlyOnceItIsArchived(t *testing.T) {
 		id := c.lease("p", time.Minute)
 		for archived, want := range map[uint64]error{c.index - 1: errUnarchived, c.index: nil} {
 			a.archived = archived
-			for name, action := range map[string]engine.WorkerAction{"renew": engine.WorkerRenew, "list": engine.WorkerList} {
+			for name, action := range map[string]engine.WorkerAction{
+				"renew": engine.WorkerRenew,
+				"list":  engine.WorkerList,
+			} {
 				if _, err := c.do(action, id); !errors.Is(err, want) {
-					t.Errorf("%s with the lease in entry %d and the archive at %d: got %v, want %v", name, c.index, archived, err, want)
+					t.Errorf("%s with the lease in entry %d and the archive at %d: got %v, want %v",
+						name, c.index, archived, err, want)
 				}
 			}
 		}

@@ -12,7 +12,10 @@ import (
 // ended returns the ended leases as a superuser sees them.
 func (c *cluster) ended() []engine.LeasedID {
 	c.t.Helper()
-	ids, err := c.Do(c.t.Context(), database, engine.WorkerRequest{Do: engine.WorkerListEnded, Role: engine.BootstrapSuperuser})
+	ids, err := c.Do(c.t.Context(), database, engine.WorkerRequest{
+		Do:   engine.WorkerListEnded,
+		Role: engine.BootstrapSuperuser,
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -41,7 +44,8 @@ func TestFree(t *testing.T) {
 
 				c.want("after the end", "p")
 				got := c.ended()
-				if len(got) != 1 || got[0].Token != id.Token || got[0].Holder.Role != "ann" || got[0].Ended == (name == "expired") {
+				if len(got) != 1 || got[0].Token != id.Token || got[0].Holder.Role != "ann" ||
+					got[0].Ended == (name == "expired") {
 					t.Fatalf("the ended leases are %+v", got)
 				}
 
@@ -107,7 +111,10 @@ func TestLeasesExpireInAnUnusedCopy(t *testing.T) {
 		c.lease("p", time.Second)
 		c.index++
 
-		r := c.store.Apply(c.index, &engine.CreateDatabase{Database: engine.DatabaseInfo{OID: copied, Name: "copy", Owner: 10}, Template: database})
+		r := c.store.Apply(c.index, &engine.CreateDatabase{
+			Database: engine.DatabaseInfo{OID: copied, Name: "copy", Owner: 10},
+			Template: database,
+		})
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

@@ -80,7 +80,12 @@ func (p *pool) Pop() any {
 }
 
 func newIndex() index {
-	return index{numbers: map[slot]*number{}, pools: map[string]*pool{}, expired: map[engine.OID]map[*number]bool{}, counts: map[engine.OID]int{}}
+	return index{
+		numbers: map[slot]*number{},
+		pools:   map[string]*pool{},
+		expired: map[engine.OID]map[*number]bool{},
+		counts:  map[engine.OID]int{},
+	}
 }
 
 // update applies the changes of the catalog since the previous call.

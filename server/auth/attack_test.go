@@ -23,7 +23,10 @@ func (r *running) encrypted(user string) (*pgproto3.Frontend, *tls.Conn, []strin
 	r.t.Helper()
 	conn := tls.Client(r.dial(), r.clientTLS("")) // direct TLS, as in libpq 17
 	f := pgproto3.NewFrontend(conn, conn)
-	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": user}})
+	f.Send(&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": user},
+	})
 
 	if err := f.Flush(); err != nil {
 		r.t.Fatal(err)
@@ -101,13 +104,17 @@ func TestManInTheMiddle(t *testing.T) {
 		{"no man in the middle", scram.SHA256Plus, secret.NewConversationWithChannelBinding(own), "in"},
 		{"unbound", scram.SHA256, secret.NewConversation(), "in"},
 		{"another certificate", scram.SHA256Plus,
-			secret.NewConversationWithChannelBinding(xdg.ChannelBinding{Type: xdg.ChannelBindingTLSServerEndpoint, Data: bytes.Repeat([]byte("x"), 32)}),
+			secret.NewConversationWithChannelBinding(xdg.ChannelBinding{Type: xdg.ChannelBindingTLSServerEndpoint,
+				Data: bytes.Repeat([]byte("x"), 32)}),
 			"28000 SCRAM channel binding check failed"},
-		{"PLUS was hidden", scram.SHA256, secret.NewConversationAdvertisingChannelBinding(), "28000 SCRAM channel binding negotiation error"},
+		{"PLUS was hidden", scram.SHA256, secret.NewConversationAdvertisingChannelBinding(),
+			"28000 SCRAM channel binding negotiation error"},
 		{"another type of binding", scram.SHA256Plus,
-			secret.NewConversationWithChannelBinding(xdg.ChannelBinding{Type: xdg.ChannelBindingTLSExporter, Data: own.Data}),
+			secret.NewConversationWithChannelBinding(xdg.ChannelBinding{Type: xdg.ChannelBindingTLSExporter,
+				Data: own.Data}),
 			`08P01 unsupported SCRAM channel-binding type "tls-exporter"`},
-		{"an unknown mechanism", "SCRAM-SHA-1", secret.NewConversation(), "08P01 client selected an invalid SASL authentication mechanism"},
+		{"an unknown mechanism", "SCRAM-SHA-1", secret.NewConversation(),
+			"08P01 client selected an invalid SASL authentication mechanism"},
 	} {
 		f, _, offered := s.encrypted("joe")
 		if strings.Join(offered, " ") != "SCRAM-SHA-256-PLUS SCRAM-SHA-256" {
@@ -145,13 +152,14 @@ func TestBrokenMessages(t *testing.T) {
 		bytes string
 		want  string // empty if the connection closes without a message
 	}{
-		"a query":           {"Q\x00\x00\x00\x0dselect 1\x00", "08P01 expected SASL response, got message type 81"},
-		"another start-up":  {"\x00\x00\x00\x08\x00\x03\x00\x00", "08P01 expected SASL response, got message type 0"},
-		"a password":        {"p\x00\x00\x00\x0bsecret\x00", "08P01"},
-		"too long":          {"p\x00\x00\x04\x01", "08P01 invalid message length"},
-		"too short":         {"p\x00\x00\x00\x03", "08P01 invalid message length"},
-		"endless":           {"p\xff\xff\xff\xff", "08P01 invalid message length"},
-		"no mechanism":      {"p\x00\x00\x00\x09\x00\xff\xff\xff\xff", "08P01 client selected an invalid SASL authentication mechanism"},
+		"a query":          {"Q\x00\x00\x00\x0dselect 1\x00", "08P01 expected SASL response, got message type 81"},
+		"another start-up": {"\x00\x00\x00\x08\x00\x03\x00\x00", "08P01 expected SASL response, got message type 0"},
+		"a password":       {"p\x00\x00\x00\x0bsecret\x00", "08P01"},
+		"too long":         {"p\x00\x00\x04\x01", "08P01 invalid message length"},
+		"too short":        {"p\x00\x00\x00\x03", "08P01 invalid message length"},
+		"endless":          {"p\xff\xff\xff\xff", "08P01 invalid message length"},
+		"no mechanism": {"p\x00\x00\x00\x09\x00\xff\xff\xff\xff",
+			"08P01 client selected an invalid SASL authentication mechanism"},
 		"more than it says": {"p\x00\x00\x00\x16SCRAM-SHA-256\x00\x00\x00\x00\x63", "08P01"},
 		"half of one":       {"p\x00\x00\x00\x16SCRAM", ""},
 	} {
@@ -161,7 +169,9 @@ func TestBrokenMessages(t *testing.T) {
 		}
 	}
 
-	eventually(t, "a login afterwards", func() bool { return s.outcome(attempt{user: "joe", password: "secret"}) == "in" })
+	eventually(t, "a login afterwards", func() bool {
+		return s.outcome(attempt{user: "joe", password: "secret"}) == "in"
+	})
 }
 
 // raw starts a login, responds to the authentication request with arbitrary bytes, and closes its side of the
@@ -223,7 +233,9 @@ func TestManyIdleConnections(t *testing.T) {
 		}
 
 		// A login may be evicted during such a flood, but a retry must succeed.
-		eventually(t, "a login", func() bool { return s.outcome(attempt{user: "joe", password: "secret", plain: true}) == "in" })
+		eventually(t, "a login", func() bool {
+			return s.outcome(attempt{user: "joe", password: "secret", plain: true}) == "in"
+		})
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("a login took %v", took)
 		}
@@ -233,5 +245,7 @@ func TestManyIdleConnections(t *testing.T) {
 
 	// The count can briefly exceed the limit while a connection is being evicted.
 	eventually(t, "no more than may be pending", func() bool { return s.Stats().Pending <= 500 })
-	eventually(t, "a login afterwards", func() bool { return s.outcome(attempt{user: "joe", password: "secret"}) == "in" })
+	eventually(t, "a login afterwards", func() bool {
+		return s.outcome(attempt{user: "joe", password: "secret"}) == "in"
+	})
 }

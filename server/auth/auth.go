@@ -166,7 +166,8 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 	})
 
 	if c.rule == nil {
-		return c.refuse(sqlstate.InvalidAuthorization, `no pg_hba.conf entry for host "%s", user "%s", database "%s", %s`,
+		return c.refuse(sqlstate.InvalidAuthorization,
+			`no pg_hba.conf entry for host "%s", user "%s", database "%s", %s`,
 			c.host(), startup.User, startup.Database, encryption(encrypted))
 	}
 
@@ -178,7 +179,8 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 
 	if c.rule.ClientCert != hba.CertOff {
 		if !c.cfg.ClientCA {
-			return c.refuse(sqlstate.ConfigFileError, "client certificates can only be checked if a root certificate store is available")
+			return c.refuse(sqlstate.ConfigFileError,
+				"client certificates can only be checked if a root certificate store is available")
 		}
 		if len(encrypted.PeerCertificates) == 0 {
 			return c.refuse(sqlstate.InvalidAuthorization, "connection requires a valid client certificate")
@@ -187,7 +189,8 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 
 	switch c.rule.Method {
 	case hba.Reject:
-		return c.refuse(sqlstate.InvalidAuthorization, `pg_hba.conf rejects connection for host "%s", user "%s", database "%s", %s`,
+		return c.refuse(sqlstate.InvalidAuthorization,
+			`pg_hba.conf rejects connection for host "%s", user "%s", database "%s", %s`,
 			c.host(), startup.User, startup.Database, encryption(encrypted))
 	case hba.SCRAM, hba.MD5, hba.Password:
 		c.client.Conn.HandOff()

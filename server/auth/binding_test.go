@@ -31,7 +31,8 @@ func TestSignatureUnknownToClient(t *testing.T) {
 		c.Wire.TLS = func() *tls.Config { return config }
 	})
 
-	conn, err := pgconn.Connect(t.Context(), fmt.Sprintf("host=127.0.0.1 port=%d user=joe password=secret sslmode=require", r.addr.Port))
+	conn, err := pgconn.Connect(t.Context(),
+		fmt.Sprintf("host=127.0.0.1 port=%d user=joe password=secret sslmode=require", r.addr.Port))
 	if err != nil {
 		t.Fatal(err)
 	}

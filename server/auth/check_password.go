@@ -52,7 +52,8 @@ func (c *conversation) checkPassword(ctx context.Context, password string) error
 	if rule == nil || rule.ClientCert != hba.CertOff || !slices.Contains(byPassword, rule.Method) {
 		c.rule = rule
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
-			`the authentication rules do not allow password login for host "%s", user "%s", database "%s"`, c.host(), user, database)
+			`the authentication rules do not allow password login for host "%s", user "%s", database "%s"`,
+			c.host(), user, database)
 	}
 
 	c.rule = &hba.Rule{File: rule.File, Line: rule.Line, Method: hba.Password}

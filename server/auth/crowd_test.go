@@ -22,7 +22,10 @@ func (r *running) begin(secret *xdg.Client) prover {
 	r.t.Helper()
 	conn := r.dial()
 	p := prover{r.t, pgproto3.NewFrontend(conn, conn), secret.NewConversation()}
-	p.say(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": "joe"}})
+	p.say(&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": "joe"},
+	})
 	receive[*pgproto3.AuthenticationSASL](r.t, p.Frontend)
 	p.say(&pgproto3.SASLInitialResponse{AuthMechanism: scram.SHA256, Data: p.step("")})
 

@@ -164,7 +164,14 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 		t.Fatal(err)
 	}
 
-	cfg := Config{Roles: theRoles(), TLS: true, ClientCA: true, MockSecret: func() []byte { return []byte("k") }, Audit: audit.Log{Logger: logger}, Logger: logger}
+	cfg := Config{
+		Roles:      theRoles(),
+		TLS:        true,
+		ClientCA:   true,
+		MockSecret: func() []byte { return []byte("k") },
+		Audit:      audit.Log{Logger: logger},
+		Logger:     logger,
+	}
 	if rules != "" {
 		r.file = filepath.Join(dir, "pg_hba.conf")
 		r.write(rules)
@@ -183,7 +190,12 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 		t.Fatal(err)
 	}
 
-	serverConfig := server.Config{Handler: idle{}, Authenticator: r.Authenticator, Logger: logger, Wire: wire.Config{TLS: store.Config}}
+	serverConfig := server.Config{
+		Handler:       idle{},
+		Authenticator: r.Authenticator,
+		Logger:        logger,
+		Wire:          wire.Config{TLS: store.Config},
+	}
 	if change != nil {
 		change(&serverConfig)
 	}

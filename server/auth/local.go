@@ -32,7 +32,8 @@ func (c *conversation) withoutRules(ctx context.Context) error {
 	}
 
 	c.reason = err.Error()
-	return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "connections from other containers are not allowed on this socket without authentication rules").
+	return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
+		"connections from other containers are not allowed on this socket without authentication rules").
 		WithHint("Start the server with --hba-file, and add a \"local\" rule to that file.")
 }
 

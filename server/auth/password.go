@@ -79,7 +79,8 @@ func (c *conversation) checkThrottled(ctx context.Context, check func() (bool, e
 // refuses to do so over an unencrypted TCP connection.
 func (c *conversation) cleartext(ctx context.Context, verifier scram.Verifier) error {
 	if c.addr.IsValid() && c.client.Conn.TLS() == nil {
-		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "password authentication requires an encrypted connection").
+		return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
+			"password authentication requires an encrypted connection").
 			WithHint("Connect with sslmode=verify-full, or use scram-sha-256 in pg_hba.conf.")
 	}
 

@@ -22,7 +22,11 @@ func TestPeerMismatch(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s := server.New(server.Config{Handler: idle{}, Authenticator: r.Authenticator, Logger: slog.New(slog.DiscardHandler)})
+	s := server.New(server.Config{
+		Handler:       idle{},
+		Authenticator: r.Authenticator,
+		Logger:        slog.New(slog.DiscardHandler),
+	})
 	go func() { _ = s.Serve(listener) }() // ends with Shutdown
 	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
 

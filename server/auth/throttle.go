@@ -29,10 +29,24 @@ type limits struct {
 var (
 	// pairLimits applies to each combination of user name and client address. It limits sustained guessing to one
 	// attempt per second.
-	pairLimits = limits{free: 3, step: 250 * time.Millisecond, max: 4 * time.Second, forget: 30 * time.Second, slots: 4, queue: 16}
+	pairLimits = limits{
+		free:   3,
+		step:   250 * time.Millisecond,
+		max:    4 * time.Second,
+		forget: 30 * time.Second,
+		slots:  4,
+		queue:  16,
+	}
 	// addressLimits applies to each client address. It prevents an attacker from trying thousands of user names.
 	// Users who have logged in from the address before are exempt.
-	addressLimits = limits{free: 50, step: 20 * time.Millisecond, max: time.Second, forget: 5 * time.Second, slots: 32, queue: 64}
+	addressLimits = limits{
+		free:   50,
+		step:   20 * time.Millisecond,
+		max:    time.Second,
+		forget: 5 * time.Second,
+		slots:  32,
+		queue:  64,
+	}
 )
 
 // Sizes of the LRU caches of (user, address) pairs and of addresses. They bound the memory that an attacker can

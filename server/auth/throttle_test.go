@@ -42,7 +42,8 @@ func TestDelays(t *testing.T) {
 		}
 
 		for i, d := range delays {
-			if (i < pairLimits.free && d != 0) || (i >= pairLimits.free && (d <= 0 || d > pairLimits.max)) || (i > 0 && d < delays[i-1]-2*pairLimits.step) {
+			if (i < pairLimits.free && d != 0) || (i >= pairLimits.free && (d <= 0 || d > pairLimits.max)) ||
+				(i > 0 && d < delays[i-1]-2*pairLimits.step) {
 				t.Errorf("delays %v", delays)
 				break
 			}
@@ -173,7 +174,8 @@ func TestMemory(t *testing.T) {
 	}
 
 	if th.pairs.Len() != pairsMax || th.addresses.Len() != addressesMax {
-		t.Errorf("the throttle tracks %d pairs and %d addresses, want pairsMax and addressesMax", th.pairs.Len(), th.addresses.Len())
+		t.Errorf("the throttle tracks %d pairs and %d addresses, want pairsMax and addressesMax",
+			th.pairs.Len(), th.addresses.Len())
 	}
 }
 

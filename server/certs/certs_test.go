@@ -94,7 +94,8 @@ func (s *Set) pool(t *testing.T) *x509.CertPool {
 func TestSet(t *testing.T) {
 	set := newSet(t)
 	for name, mode := range map[string]fs.FileMode{
-		CACert: 0o644, CAKey: 0o600, ServerCert: 0o644, ServerKey: 0o600, "joe.pem": 0o644, "joe.key": 0o600, "joe.pk8": 0o600,
+		CACert: 0o644, CAKey: 0o600, ServerCert: 0o644, ServerKey: 0o600, "joe.pem": 0o644,
+		"joe.key": 0o600, "joe.pk8": 0o600,
 	} {
 		if info, err := os.Stat(set.Path(name)); err != nil || info.Mode() != mode {
 			t.Errorf("%s: %v, %v", name, info.Mode(), err)
@@ -125,17 +126,22 @@ func TestSet(t *testing.T) {
 		{"by address", &tls.Config{RootCAs: set.pool(t), ServerName: "192.0.2.1"}, true},
 		{"by another name", &tls.Config{RootCAs: set.pool(t), ServerName: "example.org"}, false},
 		{"unknown authority", &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "db.example.org"}, false},
-		{"TLS 1.2", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", MaxVersion: tls.VersionTLS12}, true},
-		{"TLS 1.1", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false},
-		{"with a certificate", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", Certificates: []tls.Certificate{joe}}, true},
+		{"TLS 1.2", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", MaxVersion: tls.VersionTLS12},
+			true},
+		{"TLS 1.1", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org",
+			MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false},
+		{"with a certificate", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org",
+			Certificates: []tls.Certificate{joe}}, true},
 		{"with an untrusted certificate", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org",
-			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &strange, nil }}, false},
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &strange, nil }},
+			false},
 	} {
 		state, err := handshake(t, store.Config(), tt.client)
 		if (err == nil) != tt.ok {
 			t.Errorf("%s: %v", tt.name, err)
 		}
-		if tt.name == "with a certificate" && (len(state.PeerCertificates) != 1 || state.PeerCertificates[0].Subject.CommonName != "joe") {
+		if tt.name == "with a certificate" &&
+			(len(state.PeerCertificates) != 1 || state.PeerCertificates[0].Subject.CommonName != "joe") {
 			t.Errorf("%s: %v", tt.name, state.PeerCertificates)
 		}
 	}

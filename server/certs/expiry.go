@@ -21,7 +21,9 @@ func FirstToExpire(own tls.Certificate, caFile string) *x509.Certificate {
 	cas := readCAs(caFile)
 	first, _ := firstInChain(own.Leaf, slices.Concat(cas, sent), cas)
 	if len(cas) > 0 {
-		first = earlier(first, slices.MaxFunc(cas, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }))
+		first = earlier(first, slices.MaxFunc(cas, func(a, b *x509.Certificate) int {
+			return a.NotAfter.Compare(b.NotAfter)
+		}))
 	}
 
 	return first

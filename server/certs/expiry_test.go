@@ -25,8 +25,14 @@ func TestExpiryCoversChain(t *testing.T) {
 	// Names that differ only in case have the same subject, but different keys.
 	cert := func(name, issuer string, days int) string {
 		der, err := x509.CreateCertificate(rand.Reader,
-			&x509.Certificate{Subject: pkix.Name{CommonName: strings.ToLower(name)}, NotAfter: now.AddDate(0, 0, days), IsCA: name != "leaf", BasicConstraintsValid: true},
-			&x509.Certificate{Subject: pkix.Name{CommonName: strings.ToLower(issuer)}}, keyOf(name).Public(), keyOf(issuer))
+			&x509.Certificate{
+				Subject:               pkix.Name{CommonName: strings.ToLower(name)},
+				NotAfter:              now.AddDate(0, 0, days),
+				IsCA:                  name != "leaf",
+				BasicConstraintsValid: true,
+			},
+			&x509.Certificate{Subject: pkix.Name{CommonName: strings.ToLower(issuer)}},
+			keyOf(name).Public(), keyOf(issuer))
 		if err != nil {
 			t.Fatal(err)
 		}

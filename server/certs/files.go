@@ -47,12 +47,14 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	for i, c := range chain {
 		one := pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(one, key.text); err == nil {
-			return tls.Certificate{}, fmt.Errorf("the certificates in %s are in the wrong order: the key in %s matches certificate number %d (%s). Put that certificate first, and follow each certificate with its issuer", certFile, keyFile, i+1, c.Subject)
+			return tls.Certificate{}, fmt.Errorf("the certificates in %s are in the wrong order: the key in %s matches certificate number %d (%s). Put that certificate first, and follow each certificate with its issuer",
+				certFile, keyFile, i+1, c.Subject)
 		}
 	}
 
 	if strings.Contains(err.Error(), "does not match") {
-		return tls.Certificate{}, fmt.Errorf("the key in %s does not match the certificate in %s (%s)", keyFile, certFile, chain[0].Subject)
+		return tls.Certificate{}, fmt.Errorf("the key in %s does not match the certificate in %s (%s)",
+			keyFile, certFile, chain[0].Subject)
 	}
 
 	return tls.Certificate{}, fmt.Errorf("%s, %s: %w", certFile, keyFile, err)
@@ -166,9 +168,11 @@ func Leaf(file string) (*x509.Certificate, error) {
 func Current(cert *x509.Certificate, file string, now time.Time) error {
 	switch {
 	case now.After(cert.NotAfter):
-		return fmt.Errorf("the certificate in %s expired at %s; renew it", file, cert.NotAfter.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate in %s expired at %s; renew it",
+			file, cert.NotAfter.UTC().Format(time.RFC3339))
 	case now.Before(cert.NotBefore):
-		return fmt.Errorf("the certificate in %s is not valid until %s; check this machine's clock", file, cert.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate in %s is not valid until %s; check this machine's clock",
+			file, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 
 	return nil
@@ -220,7 +224,8 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 		return fmt.Errorf("the certificate in %s is not a node certificate, because it lacks the extended key usage %s; "+
 			"create one with seqd cert --cluster-node", certFile, usage)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("the certificate in %s depends on the CA %q, which is not valid now (%s); renew that CA", certFile, invalid.Cert.Subject, invalid.Detail)
+		return fmt.Errorf("the certificate in %s depends on the CA %q, which is not valid now (%s); renew that CA",
+			certFile, invalid.Cert.Subject, invalid.Detail)
 	}
 
 	return fmt.Errorf("the certificate in %s cannot be verified with %s: %w", certFile, caFile, err)
@@ -247,7 +252,8 @@ func notPEM(name string, content []byte) error {
 		MAC      asn1.RawValue `asn1:"optional"`
 	}
 	if _, err := asn1.Unmarshal(content, &pfx); err == nil && pfx.Version == 3 {
-		return fmt.Errorf("%s is a PKCS #12 file; convert it to PEM with: openssl pkcs12 -nodes -in %s -out NEW", name, name)
+		return fmt.Errorf("%s is a PKCS #12 file; convert it to PEM with: openssl pkcs12 -nodes -in %s -out NEW",
+			name, name)
 	}
 
 	return fmt.Errorf("no certificate or key in %s: %sexpected PEM format, with a line such as -----BEGIN CERTIFICATE-----",

@@ -99,12 +99,15 @@ func TestRejectedFiles(t *testing.T) {
 		{cert, write(t, "old.key", old), "old.key", "encrypted"},
 		{write(t, "empty.pem"), key, "empty.pem", "is empty"},
 		{write(t, "cut.pem", certText[:100]), key, "cut.pem", "truncated"},
-		{write(t, "line.pem", []byte(strings.ReplaceAll(string(certText), "\n", " "))), key, "line.pem", "lost line breaks"},
+		{write(t, "line.pem", []byte(strings.ReplaceAll(string(certText), "\n", " "))),
+			key, "line.pem", "lost line breaks"},
 		{write(t, "tls.crt", base64.StdEncoding.AppendEncode(nil, certText)), key, "tls.crt", "base64"},
-		{cert, write(t, "id", pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: []byte("x")})), "id", "SSH key"},
+		{cert, write(t, "id", pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: []byte("x")})),
+			"id", "SSH key"},
 		{key, key, "server.key", "no certificate in"},
 		{cert, cert, "server.pem", "no private key in"},
-		{write(t, "turned.pem", authorityText, certText), key, "turned.pem", "wrong order: the key in " + key + " matches certificate number 2"},
+		{write(t, "turned.pem", authorityText, certText), key, "turned.pem",
+			"wrong order: the key in " + key + " matches certificate number 2"},
 		{authority, key, "ca.pem", "does not match"},
 	} {
 		_, err := LoadPair(c.cert, c.key)

@@ -68,7 +68,8 @@ func OpenSet(dir string, days int) (*Set, error) {
 		return s, s.create()
 	case 1:
 		return nil, fmt.Errorf("the CA needs both %s and %s, but one is missing from %s; restore the missing file, because existing clients would not trust a new CA. "+
-			"If the certificates came from a bundle, create new bundles on the machine that has the CA", CACert, CAKey, dir)
+			"If the certificates came from a bundle, create new bundles on the machine that has the CA",
+			CACert, CAKey, dir)
 	}
 
 	return s, s.load()
@@ -143,7 +144,8 @@ func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile st
 	certFile = name + ".pem"
 	keyFile = name + ".key"
 	if certFile == CACert {
-		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA. A node's certificate file is named after its first host, so list a different host name or an IP address first", hosts[0], certFile)
+		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA. A node's certificate file is named after its first host, so list a different host name or an IP address first",
+			hosts[0], certFile)
 	}
 
 	cert, _, err = s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth), certFile, keyFile)
@@ -245,7 +247,9 @@ func (s *Set) Client(user string) (*x509.Certificate, error) {
 	return cert, Replace(s.Path(user+".pk8"), der, 0o600)
 }
 
-func (s *Set) issue(template *x509.Certificate, certFile, keyFile string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+func (s *Set) issue(
+	template *x509.Certificate, certFile, keyFile string,
+) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	cert, key, err := s.signNewKey(template)
 	if err != nil {
 		return nil, nil, err

@@ -56,7 +56,8 @@ func (s *Store) use(config *tls.Config) {
 	own := config.Certificates[0]
 	s.config, s.expiring = config, FirstToExpire(own, s.files.ClientCA)
 	if s.expiring != own.Leaf && time.Now().After(s.expiring.NotAfter) {
-		s.log.Warn("a CA certificate in --tls-cert or --tls-client-ca has expired", "subject", s.expiring.Subject.String(), "expired", s.expiring.NotAfter)
+		s.log.Warn("a CA certificate in --tls-cert or --tls-client-ca has expired",
+			"subject", s.expiring.Subject.String(), "expired", s.expiring.NotAfter)
 	}
 }
 
@@ -114,7 +115,8 @@ func (s *Store) reload() bool {
 
 func (s *Store) load() (*tls.Config, error) {
 	if Swapped(s.files.Cert, s.files.Key) {
-		return nil, fmt.Errorf("--tls-cert and --tls-key are swapped: %s is a private key and %s is a certificate", s.files.Cert, s.files.Key)
+		return nil, fmt.Errorf("--tls-cert and --tls-key are swapped: %s is a private key and %s is a certificate",
+			s.files.Cert, s.files.Key)
 	}
 	if err := Private(s.files.Key); err != nil {
 		return nil, fmt.Errorf("--tls-key: %w", err)

@@ -35,7 +35,10 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 	f := &Mappings{}
 	content, err := read(name)
 	if err != nil {
-		f.Errors = []LineError{{File: name, Message: fmt.Sprintf("could not open usermap file %q: %s", name, reason(err))}}
+		f.Errors = []LineError{{
+			File:    name,
+			Message: fmt.Sprintf("could not open usermap file %q: %s", name, reason(err)),
+		}}
 		return f
 	}
 
@@ -117,7 +120,8 @@ func (m *Mapping) allows(user, system string, member func(role string) bool) (bo
 
 	groups := m.System.pattern.FindStringSubmatchIndex(system)
 	if len(groups) < 4 || groups[2] < 0 {
-		return false, fmt.Sprintf(`regular expression "%s" has no subexpressions as requested by backreference in "%s"`, m.System.Text[1:], m.User.Text)
+		return false, fmt.Sprintf(`regular expression "%s" has no subexpressions as requested by backreference in "%s"`,
+			m.System.Text[1:], m.User.Text)
 	}
 
 	// Compare the result literally. Otherwise a system user named "all" could log in as any role.

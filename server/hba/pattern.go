@@ -17,7 +17,8 @@ func (t *Token) compile() string {
 	// Match PostgreSQL's behavior: "." also matches a newline, and "^" and "$" match only at the ends of the string.
 	pattern, err := regexp.Compile("(?s)" + text)
 	if err != nil {
-		return fmt.Sprintf(`invalid regular expression "%s": %s`, text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
+		return fmt.Sprintf(`invalid regular expression "%s": %s`,
+			text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 	}
 
 	t.pattern = pattern

@@ -123,7 +123,10 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	f := &Rules{}
 	content, err := read(name)
 	if err != nil {
-		f.Errors = []LineError{{File: name, Message: fmt.Sprintf("could not open configuration file %q: %s", name, reason(err))}}
+		f.Errors = []LineError{{
+			File:    name,
+			Message: fmt.Sprintf("could not open configuration file %q: %s", name, reason(err)),
+		}}
 		return f
 	}
 
@@ -171,7 +174,10 @@ func (f *Rules) add(l line, tls bool) {
 func (r *Rule) neverMatches(tls bool) *LineError {
 	switch {
 	case r.Type == HostSSL && !tls:
-		return &LineError{Message: "hostssl record cannot match because SSL is disabled", Hint: "Start the server with --tls-cert and --tls-key."}
+		return &LineError{
+			Message: "hostssl record cannot match because SSL is disabled",
+			Hint:    "Start the server with --tls-cert and --tls-key.",
+		}
 	case r.Type == HostGSSEnc:
 		return &LineError{Message: "hostgssenc record cannot match because GSSAPI is not supported by this build"}
 	}
@@ -181,7 +187,13 @@ func (r *Rule) neverMatches(tls bool) *LineError {
 
 // row returns the rule as a row of pg_hba_file_rules.
 func (r *Rule) row() FileRule {
-	row := FileRule{Line: r.Line, Type: string(r.Type), Databases: texts(r.Databases), Users: texts(r.Users), Method: string(r.Method)}
+	row := FileRule{
+		Line:      r.Line,
+		Type:      string(r.Type),
+		Databases: texts(r.Databases),
+		Users:     texts(r.Users),
+		Method:    string(r.Method),
+	}
 	switch {
 	case r.Type == Local:
 	case r.Address.Keyword != "":
@@ -265,7 +277,8 @@ func (p *ruleParser) takeOne(missing, multiple, hint string) Token {
 
 func (p *ruleParser) parse() {
 	r := &p.rule
-	typ := p.takeOne("end-of-line", "multiple values specified for connection type", "Specify exactly one connection type per line.")
+	typ := p.takeOne("end-of-line", "multiple values specified for connection type",
+		"Specify exactly one connection type per line.")
 	if p.err != nil {
 		return
 	}

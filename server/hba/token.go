@@ -141,7 +141,8 @@ func (z *tokenizer) include(from, name string) ([]Token, string) {
 
 	content, err := z.read(path)
 	if err != nil {
-		return nil, fmt.Sprintf(`could not open secondary authentication file "@%s" as "%s": %s`, name, path, reason(err))
+		return nil, fmt.Sprintf(`could not open secondary authentication file "@%s" as "%s": %s`,
+			name, path, reason(err))
 	}
 
 	z.depth++

@@ -201,13 +201,15 @@ func (s *Session) markOpenResults(index uint64) {
 
 // outranksArchive reports whether an error must be reported as it is, without the output that precedes it.
 func outranksArchive(e *sqlstate.Error) bool {
-	return sqlstate.OutcomeOf(e) == sqlstate.Unknown || e.Severity == sqlstate.SeverityFatal || e.Code == sqlstate.CannotConnectNow
+	return sqlstate.OutcomeOf(e) == sqlstate.Unknown || e.Severity == sqlstate.SeverityFatal ||
+		e.Code == sqlstate.CannotConnectNow
 }
 
 // commitsNext reports whether the next message has arrived, and is a Sync that commits changes. Waiting before that commit
 // would keep the transaction's row locks for a round trip to the archive.
 func (s *Session) commitsNext() bool {
-	return s.tx.state == txStarted && s.tx.overlay != nil && bytes.HasPrefix(s.conn.Ahead(), []byte("S\x00\x00\x00\x04"))
+	return s.tx.state == txStarted && s.tx.overlay != nil &&
+		bytes.HasPrefix(s.conn.Ahead(), []byte("S\x00\x00\x00\x04"))
 }
 
 // results is the destination of every message that depends on what a statement has read.

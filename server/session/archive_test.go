@@ -85,7 +85,13 @@ func startLagging(t *testing.T) (*lagging, *client) {
 }
 
 func unnamedQuery(sql string) messages {
-	return messages{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{}, &pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}, &pgproto3.Sync{}}
+	return messages{
+		&pgproto3.Parse{Query: sql},
+		&pgproto3.Bind{},
+		&pgproto3.Describe{ObjectType: 'P'},
+		&pgproto3.Execute{},
+		&pgproto3.Sync{},
+	}
 }
 
 var bothProtocols = []func(string) messages{query, unnamedQuery}
@@ -94,7 +100,8 @@ var bothProtocols = []func(string) messages{query, unnamedQuery}
 func (c *client) onlyFails(in messages, code string) {
 	c.t.Helper()
 	if r := c.ask(in); r.code != code || len(r.fields)+len(r.other) > 0 {
-		c.t.Errorf("%+v: got %.60q, %d fields and %d other messages; want only the error %s", in[0], r.code+" "+r.message, len(r.fields), len(r.other), code)
+		c.t.Errorf("%+v: got %.60q, %d fields and %d other messages; want only the error %s",
+			in[0], r.code+" "+r.message, len(r.fields), len(r.other), code)
 	}
 }
 
@@ -126,8 +133,14 @@ func TestUnarchivedChangesStayHidden(t *testing.T) {
 		}
 
 		for _, begin := range []string{"begin", "begin isolation level repeatable read; select 1"} {
-			for _, sql := range []string{"table t", "select steady()", "update t set n = n + 1 returning n", "insert into child values (42)",
-				"declare c cursor for table t", "alter sequence moved increment 2"} {
+			for _, sql := range []string{
+				"table t",
+				"select steady()",
+				"update t set n = n + 1 returning n",
+				"insert into child values (42)",
+				"declare c cursor for table t",
+				"alter sequence moved increment 2",
+			} {
 				c.exec(begin)
 				c.onlyFails(form(sql), "58030")
 				c.exec("rollback")
@@ -190,14 +203,19 @@ func TestArchivedDataNeedsNoWait(t *testing.T) {
 	c := connect(t, b.server.Addr())
 	for _, form := range bothProtocols {
 		for _, sql := range []string{
-			"select 1", "", "show transaction_read_only", "set application_name = 'a'", "select version(), current_schema(), pg_is_in_recovery()",
-			"select nextval('plain')", "select nextval('plain') from generate_series(1, 3)", "select nextval('plain') from same",
-			"select seqd.nextval_range('plain', 5)", "select currval('plain'), lastval()", "table plain", "table same", "copy same to stdout",
+			"select 1", "", "show transaction_read_only", "set application_name = 'a'",
+			"select version(), current_schema(), pg_is_in_recovery()",
+			"select nextval('plain')", "select nextval('plain') from generate_series(1, 3)",
+			"select nextval('plain') from same",
+			"select seqd.nextval_range('plain', 5)", "select currval('plain'), lastval()",
+			"table plain", "table same", "copy same to stdout",
 			"begin isolation level serializable", "table same", "commit",
 			"table pg_stat_activity", "table pg_locks", "table pg_stat_user_tables", "table pg_stat_database",
 			"select pg_total_relation_size('t'), pg_database_size('postgres')",
-			"select * from seqd.stat_keys()", "select * from seqd.suspended_sequences()", "prepare p as select * from t join same using (n)",
-			"create temp table mine (n serial)", "insert into mine default values", "table mine", "drop table mine", "discard all",
+			"select * from seqd.stat_keys()", "select * from seqd.suspended_sequences()",
+			"prepare p as select * from t join same using (n)",
+			"create temp table mine (n serial)", "insert into mine default values",
+			"table mine", "drop table mine", "discard all",
 		} {
 			if r := c.ask(form(sql)); r.code != "" || b.waits.Load() != 0 {
 				t.Errorf("%s: %s %s after %d waits", sql, r.code, r.message, b.waits.Swap(0))
@@ -255,7 +273,9 @@ func TestFailedWaitLeavesNoCopy(t *testing.T) {
 	c.must(messages{&pgproto3.Parse{Query: lazy}, &pgproto3.Bind{DestinationPortal: "p"}, &pgproto3.Sync{}})
 	c.exec("savepoint a")
 
-	for _, in := range []messages{query("fetch c"), query("fetch c"), execute("c"), execute("p"), execute("p"), query("fetch p")} {
+	for _, in := range []messages{
+		query("fetch c"), query("fetch c"), execute("c"), execute("p"), execute("p"), query("fetch p"),
+	} {
 		c.onlyFails(in, "58030")
 		c.exec("rollback to a")
 		c.must(unnamedQuery("table same"))
@@ -270,7 +290,8 @@ func TestWaitForTheArchiveCanBeCanceled(t *testing.T) {
 	b.hung.Store(true)
 	c.start(query("table t"))
 	eventually(t, "the wait", func() bool { return b.waits.Load() > 0 })
-	connect(t, b.server.Addr()).exec("select pg_cancel_backend(pid) from pg_stat_activity where pid <> pg_backend_pid()")
+	connect(t, b.server.Addr()).
+		exec("select pg_cancel_backend(pid) from pg_stat_activity where pid <> pg_backend_pid()")
 
 	if r := c.finish(); r.code != "57014" || len(r.fields) > 0 {
 		t.Errorf("got %+v, want only 57014", r)

@@ -50,7 +50,14 @@ func (s *state) actor(role string) audit.Actor {
 	if now, ok := s.backend.Catalog().RoleByOID(s.identity.Login().OID); ok {
 		login = now.Name
 	}
-	return audit.Actor{Role: role, SessionRole: s.identity.SessionRole().Name, Login: login, Database: s.identity.DatabaseName(), Address: s.session.clientAddress(), PID: s.pid}
+	return audit.Actor{
+		Role:        role,
+		SessionRole: s.identity.SessionRole().Name,
+		Login:       login,
+		Database:    s.identity.DatabaseName(),
+		Address:     s.session.clientAddress(),
+		PID:         s.pid,
+	}
 }
 
 func (s *state) record(list iter.Seq[changes.Change], role string, err error) {
@@ -76,12 +83,20 @@ func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err e
 	if c == nil || !s.auditable(err) {
 		return
 	}
-	list := changes.Of(&changes.Transaction{Before: base, After: after, Database: s.database, Commit: c, Positions: s.tx.audit.positions})
+	list := changes.Of(&changes.Transaction{
+		Before:    base,
+		After:     after,
+		Database:  s.database,
+		Commit:    c,
+		Positions: s.tx.audit.positions,
+	})
 	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
 }
 
 // AuditSetval implements values.Setter. It writes a setval call to the audit log if the call may have moved the sequence backward.
-func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, state sequence.State, epoch uint64, err error) {
+func (h valuesHost) AuditSetval(
+	seq *engine.Sequence, handle values.Handle, state sequence.State, epoch uint64, err error,
+) {
 	s := h.s
 	if !s.auditable(err) {
 		return
@@ -106,6 +121,7 @@ func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, stat
 func (x ddlSession) AuditDatabase(action string, info *engine.DatabaseInfo, err error) {
 	s := x.s
 	if s.auditable(err) {
-		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}), s.identity.CurrentRole().Name, err)
+		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}),
+			s.identity.CurrentRole().Name, err)
 	}
 }

@@ -34,11 +34,13 @@ func TestFunctionsReleaseTheirMemory(t *testing.T) {
 	s.send(calls)
 
 	if cached == 0 || s.account().routines.Bytes() != cached || s.footprint().Cached < cached {
-		t.Errorf("compiled functions took %d bytes, and then %d; the footprint is %+v", cached, s.account().routines.Bytes(), s.footprint())
+		t.Errorf("compiled functions took %d bytes, and then %d; the footprint is %+v",
+			cached, s.account().routines.Bytes(), s.footprint())
 	}
 
 	// The last statement discards the cache while f is running.
-	s.send(simple("BEGIN"), calls, simple("CREATE OR REPLACE FUNCTION put(n int) RETURNS int LANGUAGE sql AS 'DISCARD PLANS; SELECT 1'"), calls)
+	s.send(simple("BEGIN"), calls,
+		simple("CREATE OR REPLACE FUNCTION put(n int) RETURNS int LANGUAGE sql AS 'DISCARD PLANS; SELECT 1'"), calls)
 	s.dropCaches()
 	if s.account().routines.Bytes() != 0 || len(s.tx.savepoints) != 0 || s.tx.frame != nil {
 		t.Errorf("%d bytes and %d savepoints remain", s.account().routines.Bytes(), len(s.tx.savepoints))

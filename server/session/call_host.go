@@ -52,7 +52,9 @@ var (
 // reaches reports whether a message is at or above the level that a setting selects.
 func (s *state) reaches(n *sqlstate.Error, setting string, levels []string) bool {
 	rank := func(level string) int {
-		return slices.IndexFunc(levels, func(l string) bool { return strings.EqualFold(l, strings.TrimRight(level, "12345")) })
+		return slices.IndexFunc(levels, func(l string) bool {
+			return strings.EqualFold(l, strings.TrimRight(level, "12345"))
+		})
 	}
 
 	least, _ := s.settings.Get(setting)
@@ -103,7 +105,8 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 	s.rollbackToSavepoint(i)
 	s.loadOfFunction().NoteHandled(failure)
 
-	if failure.Severity != sqlstate.SeverityError || sqlstate.OutcomeOf(err) == sqlstate.Unknown || s.conn.Err() != nil {
+	if failure.Severity != sqlstate.SeverityError || sqlstate.OutcomeOf(err) == sqlstate.Unknown ||
+		s.conn.Err() != nil {
 		return failure, false
 	}
 
@@ -143,7 +146,10 @@ func (s *Session) clearFirstCancel() bool {
 }
 
 func (h routineHost) Prepare(raw *parser.RawStmt, vars spi.Variables) routine.Command {
-	return &nestedStatement{s: h.s, prepared: prepared{text: raw.Text, stmt: raw.Stmt, variables: &vars, undescribed: true}}
+	return &nestedStatement{
+		s:        h.s,
+		prepared: prepared{text: raw.Text, stmt: raw.Stmt, variables: &vars, undescribed: true},
+	}
 }
 
 // nestedStatement is a statement in a function. It implements routine.Command.

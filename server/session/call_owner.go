@@ -61,7 +61,8 @@ func (s *Session) checkRestricted(p *prepared) error {
 		return nil
 	}
 	if mode == query.Isolated {
-		return sqlstate.New(sqlstate.InsufficientPrivilege, "only SELECT is allowed within security-restricted operation")
+		return sqlstate.New(sqlstate.InsufficientPrivilege,
+			"only SELECT is allowed within security-restricted operation")
 	}
 
 	switch p.stmt.(type) {
@@ -70,7 +71,8 @@ func (s *Session) checkRestricted(p *prepared) error {
 		return nil
 	}
 
-	return sqlstate.New(sqlstate.InsufficientPrivilege, "cannot run this statement within security-restricted operation").
+	return sqlstate.New(sqlstate.InsufficientPrivilege,
+		"cannot run this statement within security-restricted operation").
 		WithHint("While an index is built, its functions can only read rows, change rows and change settings.")
 }
 
@@ -88,7 +90,8 @@ func (s *Session) checkTrusted(c *spi.Call) error {
 		s.identity.Authority().Owns(fn.Owner, s.identity.CurrentRole().OID) {
 		return nil
 	}
-	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "cannot call function %s of another role within security-restricted operation", fn.Name)
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+		"cannot call function %s of another role within security-restricted operation", fn.Name)
 }
 
 // checkCommitted rejects a read of uncommitted rows in the mode Isolated, because all sessions share the results.
@@ -99,7 +102,8 @@ func (s *Session) checkCommitted(tables map[engine.OID]query.Seen) error {
 
 	for _, seen := range tables {
 		if seen.Rows != seen.Committed {
-			return sqlstate.New(sqlstate.InsufficientPrivilege, "cannot read a table with uncommitted changes within security-restricted operation")
+			return sqlstate.New(sqlstate.InsufficientPrivilege,
+				"cannot read a table with uncommitted changes within security-restricted operation")
 		}
 	}
 
@@ -110,10 +114,12 @@ func (s *Session) checkCommitted(tables map[engine.OID]query.Seen) error {
 // none to offer. That is the case if imposesIndexPath says so, and in a dump, which clears the search path.
 func (s *Session) withIndexPath(c *spi.Call) *engine.Function {
 	fn := c.Function
-	if !c.IndexKey || slices.ContainsFunc(fn.Settings, func(p engine.Parameter) bool { return p.Name == "search_path" }) {
+	if !c.IndexKey ||
+		slices.ContainsFunc(fn.Settings, func(p engine.Parameter) bool { return p.Name == "search_path" }) {
 		return fn
 	}
-	if path := s.cachedSettings().searchPath; !s.imposesIndexPath() && !(s.restoringDump() && (path == "" || path == `""`)) {
+	if path := s.cachedSettings().searchPath; !s.imposesIndexPath() &&
+		!(s.restoringDump() && (path == "" || path == `""`)) {
 		return fn
 	}
 

@@ -95,7 +95,8 @@ func TestRowsWithoutKeysAreIsolated(t *testing.T) {
 		b.done = upgraded
 		run := newNode(t, b, settings.Parameter{Name: "timezone", Value: "Asia/Tokyo"})
 		run(`SET ROLE writer; SET datestyle = German; SET app.tenant = 'writer';
-			CREATE TEMP VIEW suffix AS SELECT 'temporary' AS s; GRANT ALL ON suffix TO public; SELECT k('old')`, "temporary")
+			CREATE TEMP VIEW suffix AS SELECT 'temporary' AS s; GRANT ALL ON suffix TO public; SELECT k('old')`,
+			"temporary")
 		const insert = "INSERT INTO t VALUES ('owner Europe/Rome ISO, MDY owner')"
 		run(insert, "ERROR 23505")
 		run("SELECT k('old')", `"writer Asia/Tokyo German, DMY writertemporary"`)
@@ -108,11 +109,13 @@ func TestRowsWithoutKeysAreIsolated(t *testing.T) {
 // row affect anything.
 func TestRowsWithoutKeysHaveNoSideEffects(t *testing.T) {
 	for name, c := range map[string]struct{ body, setup string }{
-		"nextval":  {body: "PERFORM nextval('s')"},
-		"domain":   {"x := x::d", "CREATE DOMAIN d AS text CHECK (nextval('s') > 0)"},
-		"lock":     {body: "PERFORM pg_advisory_lock(1)"},
-		"write":    {"PERFORM w()", "CREATE TABLE l (); CREATE FUNCTION w() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'DELETE FROM l'"},
-		"overload": {"x := lower(a)", "SET ROLE writer; CREATE FUNCTION lower(varchar) RETURNS text LANGUAGE sql AS 'SELECT $1'; RESET ROLE"},
+		"nextval": {body: "PERFORM nextval('s')"},
+		"domain":  {"x := x::d", "CREATE DOMAIN d AS text CHECK (nextval('s') > 0)"},
+		"lock":    {body: "PERFORM pg_advisory_lock(1)"},
+		"write": {"PERFORM w()",
+			"CREATE TABLE l (); CREATE FUNCTION w() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'DELETE FROM l'"},
+		"overload": {"x := lower(a)",
+			"SET ROLE writer; CREATE FUNCTION lower(varchar) RETURNS text LANGUAGE sql AS 'SELECT $1'; RESET ROLE"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := oldTable(t, c.body)
@@ -232,7 +235,8 @@ func TestIndexFunctionOutsideSearchPath(t *testing.T) {
 	run("INSERT INTO app.t VALUES ('A')", "ERROR 23505")
 	run("SELECT app.k('a')", "ERROR 42883")
 	run("RESET ROLE; SET search_path = ''; REINDEX TABLE app.t; INSERT INTO app.t VALUES ('d')", "")
-	run("SET ROLE third; CREATE FUNCTION public.helper(varchar) RETURNS text LANGUAGE sql AS 'SELECT $1'; RESET ROLE", "")
+	run("SET ROLE third; CREATE FUNCTION public.helper(varchar) RETURNS text LANGUAGE sql AS 'SELECT $1'; RESET ROLE",
+		"")
 	run("INSERT INTO app.t VALUES ('e')", "ERROR 42501")
 }
 

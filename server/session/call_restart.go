@@ -47,7 +47,8 @@ func (s *state) identityOf(t *engine.Table, name string) (found *engine.Sequence
 
 func (s *Session) checkRestart(p *prepared, seq *engine.Sequence, options []parser.SeqOption) error {
 	for _, o := range options {
-		if o.Kind != parser.SeqRestart || seq.Values() == engine.ShuffledValues || !s.identity.Owns(s.identity.OwnerOf(seq)) {
+		if o.Kind != parser.SeqRestart || seq.Values() == engine.ShuffledValues ||
+			!s.identity.Owns(s.identity.OwnerOf(seq)) {
 			continue
 		}
 

@@ -64,7 +64,8 @@ func (s *state) checkDeferred(atEnd bool) error {
 func (x ddlSession) CheckTableNotInUse(r engine.Relation, statement string) error {
 	s := x.s
 	oid := r.Key().OID
-	if s.usedByActiveQuery(func(table engine.OID) bool { return table == oid }) || s.session.evaluator().Running().Changes(oid) {
+	if s.usedByActiveQuery(func(table engine.OID) bool { return table == oid }) ||
+		s.session.evaluator().Running().Changes(oid) {
 		_, name := r.Where()
 		return query.ErrInUse(statement, name)
 	}
@@ -73,7 +74,8 @@ func (x ddlSession) CheckTableNotInUse(r engine.Relation, statement string) erro
 	}
 	if s.tx.deferred.checks.HasTable(oid) {
 		_, name := r.Where()
-		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events",
+			statement, name)
 	}
 
 	return nil

@@ -68,7 +68,8 @@ func (s *Session) footprint() budget.Footprint {
 // footprint returns the memory that the transaction holds, in bytes.
 func (t *transaction) footprint() int64 {
 	commands, notified := t.async.Size()
-	bytes := t.measured.update(t.overlay) + t.deferred.checks.Bytes() + t.dump.Bytes() + int64(notified+entrySize*(commands+2*len(t.exported)))
+	bytes := t.measured.update(t.overlay) + t.deferred.checks.Bytes() + t.dump.Bytes() +
+		int64(notified+entrySize*(commands+2*len(t.exported)))
 	if n := len(t.savepoints); n > 0 {
 		bytes += t.savepoints[n-1].bytes
 	}

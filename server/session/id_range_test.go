@@ -56,9 +56,12 @@ func TestIDRanges(t *testing.T) {
 
 	c := logIn(t, startWithIDs(t, idrange.Large).Pipe())
 	for script, want := range map[string]string{
-		big: "large 1", bare: "large 1", narrow: "integer 1", identity: "integer 1",
-		"CREATE TABLE t (id smallserial)":                                                                             "smallint 1",
-		"CREATE TEMP TABLE t (id bigserial)":                                                                          "large 1",
+		big:                                  "large 1",
+		bare:                                 "large 1",
+		narrow:                               "integer 1",
+		identity:                             "integer 1",
+		"CREATE TABLE t (id smallserial)":    "smallint 1",
+		"CREATE TEMP TABLE t (id bigserial)": "large 1",
 		"CREATE SEQUENCE t_id_seq START WITH 1 INCREMENT BY 1 NO MINVALUE NO MAXVALUE CACHE 1":                        "large 1",
 		"CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY (MINVALUE 1 MAXVALUE 2147483647 START WITH 1))":          "integer 1",
 		"CREATE TABLE t (id bigint NOT NULL); ALTER TABLE t ALTER id ADD GENERATED ALWAYS AS IDENTITY (START WITH 1)": "large 1",
@@ -67,14 +70,20 @@ func TestIDRanges(t *testing.T) {
 		"CREATE SEQUENCE t_id_seq WITH (order = node)":                                                                "large 1",
 		"CREATE TABLE t (n int); INSERT INTO t VALUES (1); ALTER TABLE t ADD id bigserial":                            "large 2",
 		big + use + "TRUNCATE t RESTART IDENTITY":                                                                     "large 1",
-		big + use + alter + "RESTART":                                                                                 "large 1",
-		big + "SELECT setval('t_id_seq', 7); TRUNCATE t RESTART IDENTITY":                                             "large 1",
-		big + use + alter + "CACHE 1":                                                                                 "large 3",
-		big + use + "SAVEPOINT a; " + alter + "START 5 RESTART; ROLLBACK TO a; " + alter + "RESTART":                  "large 1",
+		big + use + alter +
+			"RESTART": "large 1",
+		big + "SELECT setval('t_id_seq', 7); TRUNCATE t RESTART IDENTITY": "large 1",
+		big + use + alter +
+			"CACHE 1": "large 3",
+		big + use + "SAVEPOINT a; " + alter + "START 5 RESTART; ROLLBACK TO a; " + alter +
+			"RESTART": "large 1",
 
 		// The sequence or the user asks for something else.
-		"CREATE SEQUENCE t_id_seq START 5": "5", "CREATE SEQUENCE t_id_seq MAXVALUE 999999": "1", "CREATE SEQUENCE t_id_seq MINVALUE 0": "0",
-		"CREATE SEQUENCE t_id_seq INCREMENT -1": "-1", "CREATE SEQUENCE t_id_seq RESTART 9": "9",
+		"CREATE SEQUENCE t_id_seq START 5":                                   "5",
+		"CREATE SEQUENCE t_id_seq MAXVALUE 999999":                           "1",
+		"CREATE SEQUENCE t_id_seq MINVALUE 0":                                "0",
+		"CREATE SEQUENCE t_id_seq INCREMENT -1":                              "-1",
+		"CREATE SEQUENCE t_id_seq RESTART 9":                                 "9",
 		big + "SELECT setval('t_id_seq', 1, false)":                          "1",
 		big + "SELECT setval('t_id_seq', 7); " + alter + "AS int":            "8",
 		big + alter + "RESTART WITH 1":                                       "1",
@@ -84,13 +93,19 @@ func TestIDRanges(t *testing.T) {
 		identity + "ALTER TABLE t ALTER id SET START 20 SET CACHE 1 RESTART": "20",
 
 		// A used sequence keeps a position that still fits.
-		big + use + alter + "START 5":                                                                          "large 3",
-		narrow + use + alter + "MAXVALUE 2000000000":                                                           "integer 3",
-		narrow + use + alter + "MINVALUE 1000 START 1000":                                                      "integer 3",
-		big + use + alter + "START 5; " + alter + "RESTART":                                                    "5",
-		narrow + "SELECT setval('t_id_seq', nextval('t_id_seq') + 4, false); " + alter + "MAXVALUE 2000000000": "integer 5",
-		narrow + "SELECT setval('t_id_seq', nextval('t_id_seq') + 4, false); " + alter + "INCREMENT 997":       "integer 5",
-		big + "CREATE ROLE joe; SET ROLE joe; CREATE TEMP TABLE u (id int" + next + "); RESET ROLE":            "large 1",
+		big + use + alter +
+			"START 5": "large 3",
+		narrow + use + alter +
+			"MAXVALUE 2000000000": "integer 3",
+		narrow + use + alter +
+			"MINVALUE 1000 START 1000": "integer 3",
+		big + use + alter + "START 5; " + alter + "RESTART": "5",
+		narrow + "SELECT setval('t_id_seq', nextval('t_id_seq') + 4, false); " + alter +
+			"MAXVALUE 2000000000": "integer 5",
+		narrow + "SELECT setval('t_id_seq', nextval('t_id_seq') + 4, false); " + alter +
+			"INCREMENT 997": "integer 5",
+		big + "CREATE ROLE joe; SET ROLE joe; CREATE TEMP TABLE u (id int" + next +
+			"); RESET ROLE": "large 1",
 
 		// Columns limit the range.
 		"CREATE TABLE t (id serial, code text GENERATED ALWAYS AS (lpad(id::text, 6, '0')) STORED)":       "1",
@@ -184,9 +199,12 @@ func TestSameSchemaGetsSameIDs(t *testing.T) {
 // the catalogs must be equal, and a sequence must not repeat a value.
 func TestIDRangesBreakNoSchema(t *testing.T) {
 	statements := []string{
-		"ALTER SEQUENCE s AS TYPE", "ALTER SEQUENCE s INCREMENT 3", "ALTER SEQUENCE s MAXVALUE 30000", "ALTER SEQUENCE s NO MAXVALUE",
-		"ALTER SEQUENCE s CACHE 2", "ALTER SEQUENCE s OWNED BY t.id", "ALTER SEQUENCE s OWNED BY NONE", "ALTER SEQUENCE s SET UNLOGGED",
-		"ALTER TABLE t ALTER id TYPE TYPE", "ALTER TABLE u ALTER id TYPE TYPE", "ALTER TABLE u ADD CONSTRAINT k FOREIGN KEY (id) REFERENCES t",
+		"ALTER SEQUENCE s AS TYPE", "ALTER SEQUENCE s INCREMENT 3", "ALTER SEQUENCE s MAXVALUE 30000",
+		"ALTER SEQUENCE s NO MAXVALUE",
+		"ALTER SEQUENCE s CACHE 2", "ALTER SEQUENCE s OWNED BY t.id", "ALTER SEQUENCE s OWNED BY NONE",
+		"ALTER SEQUENCE s SET UNLOGGED",
+		"ALTER TABLE t ALTER id TYPE TYPE", "ALTER TABLE u ALTER id TYPE TYPE",
+		"ALTER TABLE u ADD CONSTRAINT k FOREIGN KEY (id) REFERENCES t",
 		"ALTER TABLE u DROP CONSTRAINT k", "BEGIN", "COMMIT",
 	}
 

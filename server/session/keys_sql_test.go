@@ -46,6 +46,7 @@ func TestOldKeysAreChargedToTheirCursor(t *testing.T) {
 	reader.send(simple("CLOSE c"))
 
 	if closed := charged(); shared > mib/4 || old < mib || closed > mib/4 {
-		t.Errorf("charged %d bytes while shared, %d after all keys have advanced and %d after CLOSE", shared, old, closed)
+		t.Errorf("charged %d bytes while shared, %d after all keys have advanced and %d after CLOSE",
+			shared, old, closed)
 	}
 }

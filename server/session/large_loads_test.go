@@ -12,7 +12,8 @@ func TestDeferredChecksAreSmall(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(2<<20, 2<<20, 2), 1)
-	s.send(simple(deferredKey+"INSERT INTO t VALUES (1)"), simple("BEGIN"), simple("INSERT INTO u SELECT 1 FROM generate_series(1, 10000)"))
+	s.send(simple(deferredKey+"INSERT INTO t VALUES (1)"), simple("BEGIN"),
+		simple("INSERT INTO u SELECT 1 FROM generate_series(1, 10000)"))
 	const count = 2000
 	heap := liveHeap()
 
@@ -41,5 +42,6 @@ func TestDeferredCheckSeesNewEnumLabel(t *testing.T) {
 
 func TestConstantsInValuesAreChargedOnce(t *testing.T) {
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(6<<20, 1<<30, 2), 1)
-	s.send(simple("CREATE TABLE t (a int, b int, d int, e int)"), simple("INSERT INTO t VALUES "+strings.Repeat("(1, 2, 3, 4), ", 8000)+"(1, 2, 3, 4)"))
+	s.send(simple("CREATE TABLE t (a int, b int, d int, e int)"),
+		simple("INSERT INTO t VALUES "+strings.Repeat("(1, 2, 3, 4), ", 8000)+"(1, 2, 3, 4)"))
 }

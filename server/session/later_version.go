@@ -22,8 +22,10 @@ func (s *Session) parseLaterSyntax(sql string, literals parser.Strings, err erro
 // errDumpOfLaterVersion returns the error for a dump. It would look for NOT NULL constraints and for the positions of
 // sequences where the catalogs of version 15 do not have them.
 func errDumpOfLaterVersion() error {
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot dump in a session that reports a later version than PostgreSQL %d", settings.CatalogVersion).
-		WithDetail("seqd has the system catalogs of PostgreSQL %d, so the dump would be incomplete.", settings.CatalogVersion).
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+		"cannot dump in a session that reports a later version than PostgreSQL %d", settings.CatalogVersion).
+		WithDetail("seqd has the system catalogs of PostgreSQL %d, so the dump would be incomplete.",
+			settings.CatalogVersion).
 		WithHint("Connect without a pooler, and set PGOPTIONS='-c %[1]s=%[2]d'. Or dump as a role that has ALTER ROLE ... SET %[1]s = %[2]d.",
 			settings.VersionParameter, settings.CatalogVersion)
 }

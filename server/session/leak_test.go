@@ -60,14 +60,16 @@ var lastingStatements = []string{
 	"SET my.name = 'value'", "SET search_path = public", "SET application_name = app", "SET TIME ZONE 'UTC'",
 	"SELECT set_config('my.other', 'value', false)", "LISTEN channel1",
 	"CREATE TEMP TABLE t1 (a text DEFAULT 'x' CHECK (a > 'a'), b int GENERATED ALWAYS AS (1) STORED) WITH (fillfactor = 50)",
-	"CREATE INDEX i1 ON t1 ((a || 'x')) WHERE a > 'b'", "COMMENT ON TABLE t1 IS 'text'", "INSERT INTO t1 VALUES ('row')",
+	"CREATE INDEX i1 ON t1 ((a || 'x')) WHERE a > 'b'", "COMMENT ON TABLE t1 IS 'text'",
+	"INSERT INTO t1 VALUES ('row')",
 	"CREATE TEMP VIEW v1 AS SELECT 'x' AS a", "CREATE TEMP TABLE t2 AS SELECT 'x' AS a",
 	"CREATE FUNCTION pg_temp.f1(a text DEFAULT 'x') RETURNS text SET my.name = 'y' LANGUAGE sql AS 'SELECT a'",
 	"SELECT pg_temp.f1()", "CREATE TEMP SEQUENCE s1", "SELECT nextval('s1')", "SELECT pg_advisory_lock(1)",
 	"CREATE SCHEMA n1", "CREATE TYPE n1.e1 AS ENUM ('one')", "CREATE TABLE n1.t3 (a text DEFAULT 'x')",
 	"ALTER TABLE n1.t3 ADD b text DEFAULT left('x' || repeat('y', 256 << 10), 1)",
 	"PREPARE p1 AS SELECT 'x' AS a", "DECLARE c1 CURSOR WITH HOLD FOR SELECT 'x' AS a",
-	"BEGIN", "SAVEPOINT one", "SET LOCAL my.name = 'local'", "NOTIFY channel2, 'payload'", "SELECT pg_notify('channel2', 'other')",
+	"BEGIN", "SAVEPOINT one", "SET LOCAL my.name = 'local'", "NOTIFY channel2, 'payload'",
+	"SELECT pg_notify('channel2', 'other')",
 	"CREATE ROLE r1", "ALTER ROLE r1 SET my.name = 'value'", "SET ROLE r1",
 }
 
@@ -82,7 +84,9 @@ func TestLongStatementsAreChargedOrFreed(t *testing.T) {
 			if word, _, _ := strings.Cut(sql, " "); word == "BEGIN" || word == "SAVEPOINT" || word == "DECLARE" {
 				return messages{simple(sql)} // Functions cannot run these.
 			}
-			return messages{simple("DO $do$ BEGIN EXECUTE " + strings.ReplaceAll(format, "#", "$q$"+sql+" --$q$") + "; END $do$")}
+			return messages{
+				simple("DO $do$ BEGIN EXECUTE " + strings.ReplaceAll(format, "#", "$q$"+sql+" --$q$") + "; END $do$"),
+			}
 		}
 	}
 
@@ -117,21 +121,26 @@ func TestSessionsAreChargedForWhatTheyKeep(t *testing.T) {
 		"statements that share a message": func(s budgeted) {
 			s.send(simple("PREPARE a AS SELECT 1; PREPARE b AS SELECT 2; DEALLOCATE a --" + long("x")))
 		},
-		"statement name": func(s budgeted) { s.send(&pgproto3.Parse{Name: long("x"), Query: "SELECT 1"}, &pgproto3.Sync{}) },
+		"statement name": func(s budgeted) {
+			s.send(&pgproto3.Parse{Name: long("x"), Query: "SELECT 1"}, &pgproto3.Sync{})
+		},
 		"shared plan": func(s budgeted) {
 			s.send(simple("CREATE SCHEMA n1; CREATE SEQUENCE n1.s; COMMENT ON SCHEMA n1 IS '"+long("x")+"'"),
-				simple("SELECT nextval('n1.s')"), simple("SELECT nextval('n1.s') --"+long("x")), simple("COMMENT ON SCHEMA n1 IS NULL"), simple("SELECT 1"))
+				simple("SELECT nextval('n1.s')"), simple("SELECT nextval('n1.s') --"+long("x")),
+				simple("COMMENT ON SCHEMA n1 IS NULL"), simple("SELECT 1"))
 			s.releaseCatalogs()
 			s.resume()
 		},
 		"search path of a shared plan": func(s budgeted) {
-			s.send(simple("CREATE SCHEMA n1; CREATE SEQUENCE n1.s"), simple("SELECT set_config('search_path', rpad('n1', 250000), false) IS NULL"),
+			s.send(simple("CREATE SCHEMA n1; CREATE SEQUENCE n1.s"),
+				simple("SELECT set_config('search_path', rpad('n1', 250000), false) IS NULL"),
 				simple("SELECT nextval('s')"), simple("RESET search_path"), simple("SELECT 1"))
 			s.releaseCatalogs()
 			s.resume()
 		},
 		"application name": func(s budgeted) {
-			s.send(simple("CREATE SCHEMA n1; CREATE SEQUENCE n1.s; SELECT nextval('n1.s'); SET application_name = '" + long("x") + "'"))
+			s.send(simple("CREATE SCHEMA n1; CREATE SEQUENCE n1.s; SELECT nextval('n1.s'); SET application_name = '" +
+				long("x") + "'"))
 		},
 		"parts of values in a cursor": func(s budgeted) {
 			s.send(simple("DECLARE c CURSOR WITH HOLD FOR SELECT left(g || repeat('x', 8000), 1), " +

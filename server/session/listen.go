@@ -48,6 +48,10 @@ func (s *Session) sendNotifications() {
 			pid = 0
 		}
 
-		s.conn.Send(&pgproto3.NotificationResponse{PID: pid, Channel: s.toClientEncoding(n.Channel), Payload: s.toClientEncoding(n.Payload)})
+		s.conn.Send(&pgproto3.NotificationResponse{
+			PID:     pid,
+			Channel: s.toClientEncoding(n.Channel),
+			Payload: s.toClientEncoding(n.Payload),
+		})
 	}
 }

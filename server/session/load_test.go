@@ -14,19 +14,50 @@ import (
 func TestPartialImportCannotSetSequence(t *testing.T) {
 	const load = "insert into t select i, repeat('x', 1000) from generate_series(%, % + 9) i"
 	rows := func(from string) string { return strings.ReplaceAll(load, "%", from) }
-	const reset, marked = "select setval('t_id_seq', (select max(id) from t))", "ERROR 55000 cannot set sequence \"t_id_seq\" from a table that is missing rows"
+	const reset, marked = "select setval('t_id_seq', (select max(id) from t))",
+		"ERROR 55000 cannot set sequence \"t_id_seq\" from a table that is missing rows"
 	for name, x := range map[string][][2]string{
-		"statement by statement": {{rows("1"), "INSERT"}, {rows("11"), "INSERT"}, {rows("21"), "ERROR 53200"}, {"select setval('t_id_seq', 30)", "SELECT 1"},
-			{reset, marked}, {"select nextval('t_id_seq')", "SELECT 1"}, {"select setval('t_id_seq', 31)", "SELECT 1"},
-			{"truncate t", "TRUNCATE TABLE"}, {rows("1"), "INSERT"}, {reset, "SELECT 1"}},
-		"a load that leaves out": {{"set check_function_bodies = off; " + rows("1"), "INSERT"}, {"set check_function_bodies = off; begin; " + rows("11") + "; " + rows("21") + "; commit", "COMMIT"}, {reset, marked}},
-		"a transaction":          {{rows("1"), "INSERT"}, {"begin; " + rows("11") + "; " + rows("21"), "ERROR 53200"}, {reset, marked}},
-		"keys from nextval":      {{rows("1"), "INSERT"}, {"select setval('t_id_seq', 10)", "SELECT 1"}, {"insert into t (filler) values (repeat('x', 15000))", "ERROR 53200"}, {reset, "SELECT 1"}},
-		"comments":               {{rows("1"), "INSERT"}, {rows("11") + ";" + rows("21"), "ERROR 53200"}, {"select 1 / count(*) from pg_description where objoid = 't'::regclass", "ERROR 22012"}, {reset, marked}},
+		"statement by statement": {
+			{rows("1"), "INSERT"},
+			{rows("11"), "INSERT"},
+			{rows("21"), "ERROR 53200"},
+			{"select setval('t_id_seq', 30)", "SELECT 1"},
+			{reset, marked},
+			{"select nextval('t_id_seq')", "SELECT 1"},
+			{"select setval('t_id_seq', 31)", "SELECT 1"},
+			{"truncate t", "TRUNCATE TABLE"},
+			{rows("1"), "INSERT"},
+			{reset, "SELECT 1"},
+		},
+		"a load that leaves out": {
+			{"set check_function_bodies = off; " + rows("1"), "INSERT"},
+			{"set check_function_bodies = off; begin; " + rows("11") + "; " + rows("21") + "; commit", "COMMIT"},
+			{reset, marked},
+		},
+		"a transaction": {
+			{rows("1"), "INSERT"},
+			{"begin; " + rows("11") + "; " + rows("21"), "ERROR 53200"},
+			{reset, marked},
+		},
+		"keys from nextval": {
+			{rows("1"), "INSERT"},
+			{"select setval('t_id_seq', 10)", "SELECT 1"},
+			{"insert into t (filler) values (repeat('x', 15000))", "ERROR 53200"},
+			{reset, "SELECT 1"},
+		},
+		"comments": {
+			{rows("1"), "INSERT"},
+			{rows("11") + ";" + rows("21"), "ERROR 53200"},
+			{"select 1 / count(*) from pg_description where objoid = 't'::regclass", "ERROR 22012"},
+			{reset, marked},
+		},
 	} {
 		m := newMemory()
 		bound := capacity.New(25_000, 0, slog.New(slog.DiscardHandler))
-		for _, step := range append([][2]string{{"create table t (id serial primary key, filler text)", "CREATE TABLE"}}, x...) {
+		for _, step := range append([][2]string{{
+			"create table t (id serial primary key, filler text)",
+			"CREATE TABLE",
+		}}, x...) {
 			c := &script{in: nil}
 			s := open(t, m, c)
 			s.capacity = bound
@@ -57,7 +88,8 @@ func TestCanceledParsingMarksTables(t *testing.T) {
 		s.Cancel()
 
 		if _, err := s.parseText(sql); err == nil || len(s.partialTables().Tables().Pending) != want {
-			t.Errorf("%.20s…%s: %v, and %d tables are marked, want %d", sql, sql[len(sql)-20:], err, len(s.partialTables().Tables().Pending), want)
+			t.Errorf("%.20s…%s: %v, and %d tables are marked, want %d",
+				sql, sql[len(sql)-20:], err, len(s.partialTables().Tables().Pending), want)
 		}
 	}
 }

@@ -93,7 +93,8 @@ func (c *cell) create() string {
 		sql += "; GRANT ALL ON t TO PUBLIC"
 	}
 	if c.kind.has(temporary) {
-		sql = strings.NewReplacer("CREATE TABLE", "CREATE TEMP TABLE", "CREATE SEQUENCE", "CREATE TEMP SEQUENCE").Replace(sql)
+		sql = strings.NewReplacer("CREATE TABLE", "CREATE TEMP TABLE", "CREATE SEQUENCE", "CREATE TEMP SEQUENCE").
+			Replace(sql)
 	}
 	if c.kind.has(cached) {
 		sql += fmt.Sprint("; ALTER SEQUENCE s CACHE ", cacheSize)
@@ -349,7 +350,9 @@ func (c *cell) callBehindLock(sql string) {
 		defer c.hold().answer()
 	} else {
 		c.start(c.form.request(&c.serial))
-		eventually(c.t, "the call waits for the lock", func() bool { return len(c.admin.exec("SELECT 1 FROM pg_locks WHERE NOT granted")) > 0 })
+		eventually(c.t, "the call waits for the lock", func() bool {
+			return len(c.admin.exec("SELECT 1 FROM pg_locks WHERE NOT granted")) > 0
+		})
 	}
 
 	c.admin.exec("COMMIT")
@@ -447,7 +450,12 @@ func (c *cell) counted() {
 	for _, each := range clients {
 		each.terminate()
 		n := each.counts
-		want = counts{want.statements + n.statements, want.values + n.values, want.commits + n.commits, want.rollbacks + n.rollbacks}
+		want = counts{
+			want.statements + n.statements,
+			want.values + n.values,
+			want.commits + n.commits,
+			want.rollbacks + n.rollbacks,
+		}
 	}
 
 	db, _ := c.server.Catalog().Database("postgres")

@@ -48,7 +48,8 @@ var forms = []form{
 	{name: "range", path: inRange, sql: "SELECT first, last FROM seqd.nextval_range('s', 3)", each: 3},
 	{name: "keyed fast pipeline", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3},
 	{name: "keyed SQL with ID", path: keyedSQL, sql: "SELECT nextval('s', $1, $2) + 0", args: "k #", traits: requestID},
-	{name: "keyed SQL array with IDs", path: keyedSQL, sql: "SELECT unnest(nextvals('s', $1, $2))", args: "{k,k,k} {a#,b#,c#}", each: 3, traits: requestID},
+	{name: "keyed SQL array with IDs", path: keyedSQL, sql: "SELECT unnest(nextvals('s', $1, $2))",
+		args: "{k,k,k} {a#,b#,c#}", each: 3, traits: requestID},
 
 	{name: "replay of Query", path: replay, sql: nextval, traits: variant | simple},
 	{name: "replay in a block", path: replay, sql: nextval, traits: variant | inBlock},
@@ -61,9 +62,12 @@ var forms = []form{
 	{name: "trigger", path: inFunction, sql: insert, create: tableWithTrigger, traits: variant | inserts},
 	{name: "serial", path: executor, sql: insert, create: tableWithSerial, traits: variant | inserts | column},
 	{name: "keyed fast", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", traits: variant},
-	{name: "keyed fast with ID", path: keyedFast, sql: "SELECT nextval('s', $1, $2)", args: "k #", traits: variant | requestID},
-	{name: "keyed fast Query", path: keyedFast, sql: "SELECT nextval('s', 'k', '#')", traits: variant | requestID | simple | byName},
-	{name: "keyed fast parked", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3, traits: variant | parks},
+	{name: "keyed fast with ID", path: keyedFast, sql: "SELECT nextval('s', $1, $2)",
+		args: "k #", traits: variant | requestID},
+	{name: "keyed fast Query", path: keyedFast, sql: "SELECT nextval('s', 'k', '#')",
+		traits: variant | requestID | simple | byName},
+	{name: "keyed fast parked", path: keyedFast, sql: "SELECT nextval('s', $1)",
+		args: "k", pipeline: 3, traits: variant | parks},
 	{name: "keyed SQL", path: keyedSQL, sql: "SELECT nextval('s', $1) + 0", args: "k", traits: variant},
 	{name: "keyed SQL array", path: keyedSQL, sql: "SELECT unnest(nextvals('s', '{k,k,k}'))", each: 3, traits: variant},
 }
@@ -97,23 +101,65 @@ var kinds = []kind{
 // These forms do not work with these kinds of sequences, or not on their own path. Instead of the rules, such a pair
 // has one cell, which checks that.
 var incompatible = []difference{
-	{keyed, shuffled | timed | temporary | uncommitted, "55000", "keys.md: such a sequence cannot have keys, or not yet"},
+	{keyed, shuffled | timed | temporary | uncommitted, "55000",
+		"keys.md: such a sequence cannot have keys, or not yet"},
 	{ranged, shuffled, "0A000", "time-ordered-and-shuffled.md: the values are not consecutive"},
 	{fast, uncommitted, takesAnotherPath, "a transaction that has changed the catalog cannot use cached responses"},
-	{replayed | byName, temporary, takesAnotherPath, "a session with temporary objects neither replays nor caches names"},
+	{replayed | byName, temporary, takesAnotherPath,
+		"a session with temporary objects neither replays nor caches names"},
 }
 
 // These differences between forms and kinds are legitimate. Each applies where a rule names it.
 var (
-	identityNeedsNoPrivilege = difference{identity, all, continues, "PostgreSQL checks only the privileges on the table"}
-	columnKeepsSequence      = difference{column, all, continues, "a column refers to its sequence by OID, not by name"}
-	temporaryIsWritable      = difference{all, temporary, continues, "a read-only transaction may change temporary objects"}
-	temporaryHasNoQuota      = difference{all, temporary, unlimited, "reference.md: values from temporary sequences do not count"}
-	temporaryIsNotAudited    = difference{all, temporary, unrecorded, "records are stored in the Raft log, and a temporary sequence is not"}
-	keysAreNotAudited        = difference{keyed, all, unrecorded, "records describe the ordinary counter, which keys do not use"}
-	keysAreIndependent       = difference{keyed, all, continues, "keys.md: setval and RESTART change only the ordinary counter"}
-	keysNeedCommit           = difference{keyed, all, "55000", "the transaction that altered the sequence must commit first"}
-	requestIDRepeats         = difference{requestID, all, restarts, "keys.md: calls with the same request ID return the same value"}
+	identityNeedsNoPrivilege = difference{
+		identity,
+		all,
+		continues,
+		"PostgreSQL checks only the privileges on the table",
+	}
+	columnKeepsSequence = difference{column, all, continues, "a column refers to its sequence by OID, not by name"}
+	temporaryIsWritable = difference{
+		all,
+		temporary,
+		continues,
+		"a read-only transaction may change temporary objects",
+	}
+	temporaryHasNoQuota = difference{
+		all,
+		temporary,
+		unlimited,
+		"reference.md: values from temporary sequences do not count",
+	}
+	temporaryIsNotAudited = difference{
+		all,
+		temporary,
+		unrecorded,
+		"records are stored in the Raft log, and a temporary sequence is not",
+	}
+	keysAreNotAudited = difference{
+		keyed,
+		all,
+		unrecorded,
+		"records describe the ordinary counter, which keys do not use",
+	}
+	keysAreIndependent = difference{
+		keyed,
+		all,
+		continues,
+		"keys.md: setval and RESTART change only the ordinary counter",
+	}
+	keysNeedCommit = difference{
+		keyed,
+		all,
+		"55000",
+		"the transaction that altered the sequence must commit first",
+	}
+	requestIDRepeats = difference{
+		requestID,
+		all,
+		restarts,
+		"keys.md: calls with the same request ID return the same value",
+	}
 )
 
 // Each rule starts with a new sequence s. The caller is the role joe, who has USAGE on s and is a member of the role
@@ -258,23 +304,36 @@ var rules = []rule{
 		c.call(restarts, keysAreIndependent)
 	}},
 	// PostgreSQL keeps cached values after setval in another session. See differences.md.
-	{name: "setval in another session", only: plain | cached, except: shuffled | uncommitted, seqdOnly: true, run: func(c *cell) {
-		c.call(continues)
-		c.owner("SELECT setval('s', 1, false)")
-		c.call(restarts, keysAreIndependent)
-	}},
+	{
+		name:     "setval in another session",
+		only:     plain | cached,
+		except:   shuffled | uncommitted,
+		seqdOnly: true,
+		run: func(c *cell) {
+			c.call(continues)
+			c.owner("SELECT setval('s', 1, false)")
+			c.call(restarts, keysAreIndependent)
+		},
+	},
 	{name: "RESTART", run: func(c *cell) {
 		c.call(continues)
 		c.owner("ALTER SEQUENCE s RESTART")
 		c.call(restarts, keysAreIndependent)
 	}},
 	// Even cached values must wait for the lock. A keyed call takes no lock, according to keys.md.
-	{name: "RESTART under a lock", everywhere: true, only: plain | cached, except: uncommitted, notFor: keyed, run: func(c *cell) {
-		c.call(continues)
-		c.callBehindLock("ALTER SEQUENCE s RESTART")
-		c.receives(restarts)
-		c.call(continues)
-	}},
+	{
+		name:       "RESTART under a lock",
+		everywhere: true,
+		only:       plain | cached,
+		except:     uncommitted,
+		notFor:     keyed,
+		run: func(c *cell) {
+			c.call(continues)
+			c.callBehindLock("ALTER SEQUENCE s RESTART")
+			c.receives(restarts)
+			c.call(continues)
+		},
+	},
 	{name: "RESTART rolled back", only: plain, run: func(c *cell) {
 		c.call(continues)
 		before := c.next
@@ -300,24 +359,31 @@ var rules = []rule{
 		c.call(restarts, columnKeepsSequence)
 	}},
 	// Only the statement that waits keeps the old sequence. The rest of its pipeline looks the name up again.
-	{name: "rename and replace under a lock", everywhere: true, only: plain | cached, except: uncommitted | shuffled, notFor: keyed, run: func(c *cell) {
-		c.call(continues)
-		c.callBehindLock("ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s; GRANT USAGE ON s TO joe")
-		got, err := c.form.values(c.finish().fields)
-		want := make([]int64, len(got))
-		for i := range want {
-			want[i] = c.next + int64(i)
-			if i > 0 && c.form.pipeline > 1 {
-				want[i] = int64(i)
+	{
+		name:       "rename and replace under a lock",
+		everywhere: true,
+		only:       plain | cached,
+		except:     uncommitted | shuffled,
+		notFor:     keyed,
+		run: func(c *cell) {
+			c.call(continues)
+			c.callBehindLock("ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s; GRANT USAGE ON s TO joe")
+			got, err := c.form.values(c.finish().fields)
+			want := make([]int64, len(got))
+			for i := range want {
+				want[i] = c.next + int64(i)
+				if i > 0 && c.form.pipeline > 1 {
+					want[i] = int64(i)
+				}
 			}
-		}
 
-		if err != nil || !slices.Equal(got, want) {
-			c.t.Fatalf("got %v (%v), want %v", got, err, want)
-		}
+			if err != nil || !slices.Equal(got, want) {
+				c.t.Fatalf("got %v (%v), want %v", got, err, want)
+			}
 
-		c.commit()
-	}},
+			c.commit()
+		},
+	},
 	{name: "search_path", only: plain, run: func(c *cell) {
 		c.owner("CREATE SCHEMA front; CREATE SEQUENCE front.s; GRANT USAGE ON SCHEMA front TO joe; GRANT USAGE ON front.s TO joe")
 		c.call(continues)
@@ -361,12 +427,18 @@ var rules = []rule{
 	}},
 
 	// Only a call on a shared sequence without cached values has to wait for the backend.
-	{name: "waits", only: plain | shuffled, except: cached | temporary | uncommitted, seqdOnly: true, run: func(c *cell) {
-		c.call(continues)
-		c.hold().answer()
-		c.receives(continues)
-		c.shows("currval('s')", c.lastValue())
-	}},
+	{
+		name:     "waits",
+		only:     plain | shuffled,
+		except:   cached | temporary | uncommitted,
+		seqdOnly: true,
+		run: func(c *cell) {
+			c.call(continues)
+			c.hold().answer()
+			c.receives(continues)
+			c.shows("currval('s')", c.lastValue())
+		},
+	},
 	{name: "canceled while it waits", only: plain, seqdOnly: true, run: func(c *cell) {
 		c.call(continues)
 		c.hold()
@@ -417,7 +489,9 @@ func TestNextvalRulesOnPostgres(t *testing.T) {
 		for _, k := range kinds {
 			for _, r := range rulesFor(f, k, false) {
 				if !r.seqdOnly && !k.has(shuffled|timed) {
-					t.Run(f.name+"/"+k.name+"/"+r.name, func(t *testing.T) { r.run(newPostgresCell(t, f, k, caller, admin)) })
+					t.Run(f.name+"/"+k.name+"/"+r.name, func(t *testing.T) {
+						r.run(newPostgresCell(t, f, k, caller, admin))
+					})
 				}
 			}
 		}

@@ -64,7 +64,8 @@ func (p path) isIn(trace []string) bool {
 		return slices.ContainsFunc(trace, func(name string) bool { return strings.Contains(name, part) })
 	}
 	skipped := func(part string) bool { return !called(part) }
-	return !slices.ContainsFunc(strings.Fields(p.through), skipped) && !slices.ContainsFunc(strings.Fields(p.avoids), called)
+	return !slices.ContainsFunc(strings.Fields(p.through), skipped) &&
+		!slices.ContainsFunc(strings.Fields(p.avoids), called)
 }
 
 // form is a way for a client to allocate values.

@@ -18,7 +18,8 @@ func TestUnavailableNodeLooksReadOnly(t *testing.T) {
 	ask := []pgproto3.FrontendMessage{simple("show transaction_read_only"), simple("select pg_is_in_recovery()")}
 
 	c := &script{in: append([]pgproto3.FrontendMessage{
-		simple("create sequence s"), simple("begin; set transaction_read_only from current; select nextval('s'); commit"),
+		simple("create sequence s"),
+		simple("begin; set transaction_read_only from current; select nextval('s'); commit"),
 	}, ask...)}
 
 	c.onEnd = func() error {
@@ -36,10 +37,12 @@ func TestUnavailableNodeLooksReadOnly(t *testing.T) {
 
 	var got []string
 	for _, a := range c.answers {
-		if strings.HasPrefix(a, "DataRow") || strings.Contains(a, "ERROR") || strings.Contains(a, "in_hot_standby") || strings.Contains(a, "read_only=on") {
+		if strings.HasPrefix(a, "DataRow") || strings.Contains(a, "ERROR") ||
+			strings.Contains(a, "in_hot_standby") || strings.Contains(a, "read_only=on") {
 			got = append(got, a)
 		}
 	}
 
-	expect(t, got, `DataRow "1"`, `DataRow "on"`, `DataRow "t"`, `DataRow "off"`, "ParameterStatus in_hot_standby=off", `DataRow "f"`)
+	expect(t, got, `DataRow "1"`, `DataRow "on"`, `DataRow "t"`, `DataRow "off"`,
+		"ParameterStatus in_hot_standby=off", `DataRow "f"`)
 }

@@ -31,17 +31,20 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 		{slices.Concat(bound("named", "o")[:2], bound("named", "o")), true},
 		{unnamed("select nextval($1)", "public.o"), true},
 		{unnamed("select nextval($1::text)::text", "o"), false},
-		{queries("select to_char(nextval('o'), '000'), currval('o')", "select currval('o')", "select lastval()"), false},
+		{queries("select to_char(nextval('o'), '000'), currval('o')", "select currval('o')", "select lastval()"),
+			false},
 		{queries("with recursive r(n) as (select 1 union all select n + 1 from r where n < 2) select (select nextval('o') + n) from r"), false},
 		{queries("call take_o()"), false},
 		{queries("select array_agg(nextval('cached')) from generate_series(1, 5)"), false},
 		{queries("select next_o()", "select loop_o()", "do $$begin perform nextval('o'); end$$"), false},
 		{queries("prepare p as select nextval('o')", "execute p", "deallocate p"), false},
-		{queries("begin isolation level repeatable read", "select 1", "select nextval('o')", "select next_o()", "commit"), false},
+		{queries("begin isolation level repeatable read", "select 1", "select nextval('o')",
+			"select next_o()", "commit"), false},
 		{queries("select nextval('o'), txid_status(txid_current()), pg_current_snapshot() is null"), false},
 		{queries("set statement_timeout = '1min'", "select nextval('o')"), false},
 		{queries("set seqd.max_values_per_second = 1000000", "select nextval('o')"), false},
-		{queries("set seqd.max_staleness = 0", "select nextval('o')", "select nextval('o') from generate_series(1, 2)"), false},
+		{queries("set seqd.max_staleness = 0", "select nextval('o')", "select nextval('o') from generate_series(1, 2)"),
+			false},
 		{queries("select nextval('o')", "discard all", "", "select 1", "show transaction_read_only"), false},
 	} {
 		for _, before := range []int{0, 3} {
@@ -56,7 +59,10 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 
 				in := c.in
 				if i == 0 {
-					in = slices.Concat(request{&pgproto3.Parse{Name: "named", Query: "select nextval($1)"}, &pgproto3.Sync{}}, in)
+					in = slices.Concat(request{
+						&pgproto3.Parse{Name: "named", Query: "select nextval($1)"},
+						&pgproto3.Sync{},
+					}, in)
 				}
 
 				want.ask(in...)
@@ -123,7 +129,11 @@ func TestPipelineStopsAtAStrictSequence(t *testing.T) {
 }
 
 func TestExpiredOfflineLease(t *testing.T) {
-	for _, sql := range []string{"select nextval('cached')", "select nextval('cached') + 0", "select nextval('cached') from generate_series(1, 1)"} {
+	for _, sql := range []string{
+		"select nextval('cached')",
+		"select nextval('cached') + 0",
+		"select nextval('cached') from generate_series(1, 1)",
+	} {
 		b := newOfflineMemory(t)
 		c := b.connect(t)
 		b.loseLeader()
@@ -228,7 +238,8 @@ func TestCatalogQueryIsWarnedDuringAnOutage(t *testing.T) {
 	b := newOfflineMemory(t)
 	c := b.connect(t)
 	b.loseLeader()
-	c.check("", &pgproto3.Parse{Query: "select next_o()"}, &pgproto3.Describe{ObjectType: 'S'}, &pgproto3.Sync{}, simple("discard plans"))
+	c.check("", &pgproto3.Parse{Query: "select next_o()"}, &pgproto3.Describe{ObjectType: 'S'},
+		&pgproto3.Sync{}, simple("discard plans"))
 	c.check("id1", simple("select next_o()"))
 	c.check("s 01000", simple("select 's'::regclass"))
 	c.check("s", simple("select 's'::regclass"))
@@ -257,7 +268,8 @@ func TestChangesWaitForOfflineNodes(t *testing.T) {
 				notify(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting"))
 
 				if event := c.session.entry.Row().Wait; c.flushes == flushes || event != "OfflineLease" || b.locked {
-					t.Errorf("%s: %d flushes, wait event %q, locked: %t", describeRequest(in), c.flushes-flushes, event, b.locked)
+					t.Errorf("%s: %d flushes, wait event %q, locked: %t",
+						describeRequest(in), c.flushes-flushes, event, b.locked)
 				}
 				if cancel {
 					c.session.Cancel()

@@ -47,7 +47,9 @@ type interruptedSequence struct {
 	b *interrupted
 }
 
-func (s interruptedSequence) SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (uint64, error) {
+func (s interruptedSequence) SetVal(
+	ctx context.Context, owner uint64, state sequence.State, seen uint64,
+) (uint64, error) {
 	epoch, err := s.Handle.SetVal(ctx, owner, state, seen)
 	return epoch, s.b.finish(err)
 }

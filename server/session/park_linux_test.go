@@ -31,7 +31,9 @@ func (c *cell) activity() []string {
 
 func (c *cell) awaitActivity(want ...string) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("pg_stat_activity shows %q", want), func() bool { return slices.Equal(c.activity(), want) })
+	eventually(c.t, fmt.Sprintf("pg_stat_activity shows %q", want), func() bool {
+		return slices.Equal(c.activity(), want)
+	})
 }
 
 func TestParkedStatementIsActive(t *testing.T) {

@@ -72,7 +72,13 @@ func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
 			return nil, err
 		}
 
-		shared = &prepared{text: p.text, stmt: p.stmt, plan: plan, catalog: catalog, resolution: s.cachedSettings().resolution}
+		shared = &prepared{
+			text:       p.text,
+			stmt:       p.stmt,
+			plan:       plan,
+			catalog:    catalog,
+			resolution: s.cachedSettings().resolution,
+		}
 		if plan == nil || plan.Size() <= maxPlanKept { // An entry without a plan prevents further attempts.
 			s.keepPlan(key, shared)
 		}

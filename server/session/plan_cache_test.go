@@ -14,7 +14,13 @@ import (
 func asSimple(sql string) []pgproto3.FrontendMessage { return []pgproto3.FrontendMessage{simple(sql)} }
 
 func asUnnamed(sql string) []pgproto3.FrontendMessage {
-	return []pgproto3.FrontendMessage{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{}, &pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}, &pgproto3.Sync{}}
+	return []pgproto3.FrontendMessage{
+		&pgproto3.Parse{Query: sql},
+		&pgproto3.Bind{},
+		&pgproto3.Describe{ObjectType: 'P'},
+		&pgproto3.Execute{},
+		&pgproto3.Sync{},
+	}
 }
 
 // answer is like send, but accepts errors.
@@ -44,7 +50,8 @@ func TestCachesFollowChanges(t *testing.T) {
 		CREATE ROLE joe; CREATE SCHEMA joe; CREATE TABLE joe.t (a int DEFAULT 7, e int, d int, f int); GRANT USAGE ON SCHEMA joe TO joe;
 		GRANT ALL ON t, joe.t TO joe;`
 
-	const insert, refer = "INSERT INTO t DEFAULT VALUES RETURNING a, e, d, f", "ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p NOT VALID"
+	const insert, refer = "INSERT INTO t DEFAULT VALUES RETURNING a, e, d, f",
+		"ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p NOT VALID"
 	for _, x := range []struct {
 		first, sql, change, want string
 		other                    bool // Another session makes the change.
@@ -65,12 +72,14 @@ func TestCachesFollowChanges(t *testing.T) {
 		{"", insert, "CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 9'", `"9"`, true},
 		{"", insert, "ALTER TABLE t RENAME TO u", "42P01", true},
 		{"", insert, "CREATE TEMP TABLE t (a int DEFAULT 6, e int, d int, f int)", `"6"`, false},
-		{"SET search_path = joe, public; DROP TABLE joe.t", insert, "CREATE TABLE joe.t (a int DEFAULT 6, e int, d int, f int)", `"6"`, true},
+		{"SET search_path = joe, public; DROP TABLE joe.t", insert,
+			"CREATE TABLE joe.t (a int DEFAULT 6, e int, d int, f int)", `"6"`, true},
 		{"", insert, "SET search_path = joe", `"7"`, false},
 		{"", insert, "SET ROLE joe", `"7"`, false},
 		{"SET ROLE joe", insert, "REVOKE USAGE ON SCHEMA joe FROM joe", `"1"`, true},
 		{"SET ROLE joe; SET search_path = public", insert, "REVOKE EXECUTE ON FUNCTION f FROM PUBLIC", "42501", true},
-		{"", "INSERT INTO t (a) VALUES ('2') RETURNING a, d", "ALTER TABLE t ALTER a TYPE numeric(2, 1)", `"2.0"`, true},
+		{"", "INSERT INTO t (a) VALUES ('2') RETURNING a, d", "ALTER TABLE t ALTER a TYPE numeric(2, 1)",
+			`"2.0"`, true},
 		{"", "UPDATE p SET id = 1 WHERE id = 1", "SET ROLE joe", "42501", false},
 		{"", "SELECT * FROM p", "ALTER TABLE p ADD b int DEFAULT 5", `"5"`, true},
 		{"", "SELECT '2020-01-01'::timestamptz", "SET TimeZone = 'Asia/Tokyo'", "00:00:00+09", false},
@@ -147,7 +156,8 @@ func TestCachedPlanHasItsParameterTypes(t *testing.T) {
 		types []uint32
 		want  string
 	}{{nil, "integer"}, {nil, "integer"}, {[]uint32{20}, "bigint"}, {[]uint32{1700}, "numeric"}, {nil, "integer"}} {
-		got := s.send(&pgproto3.Parse{Query: sql, ParameterOIDs: x.types}, &pgproto3.Bind{Parameters: [][]byte{[]byte("1")}}, &pgproto3.Execute{}, &pgproto3.Sync{})
+		got := s.send(&pgproto3.Parse{Query: sql, ParameterOIDs: x.types},
+			&pgproto3.Bind{Parameters: [][]byte{[]byte("1")}}, &pgproto3.Execute{}, &pgproto3.Sync{})
 		if !strings.Contains(got, x.want) {
 			t.Errorf("types %v: got %s, want %s", x.types, got, x.want)
 		}

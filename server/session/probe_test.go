@@ -221,12 +221,16 @@ func (p *probe) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (e
 
 func (p *probe) Unlock(owner uint64) { p.lockedBy.CompareAndSwap(owner, 0) }
 
-func (p *probe) LockRows(ctx context.Context, owner uint64, key engine.LockTag, modes engine.LockModes, try bool) (bool, error) {
+func (p *probe) LockRows(
+	ctx context.Context, owner uint64, key engine.LockTag, modes engine.LockModes, try bool,
+) (bool, error) {
 	p.lagging.Store(nil) // Locking a table brings the node up to date.
 	return p.Backend.LockRows(ctx, owner, key, modes, try)
 }
 
-func (p *probe) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+func (p *probe) StartAllocate(
+	ctx context.Context, owner uint64, calls []engine.KeyCall, wake func(),
+) (values.PendingKeys, error) {
 	k := new(pendingKeys)
 	allocate := func() {
 		var started values.PendingKeys
@@ -301,7 +305,9 @@ func (s probedSequence) blockSize(n uint64) uint64 {
 	return (n + cache - 1) / cache * cache
 }
 
-func (s probedSequence) start(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+func (s probedSequence) start(
+	ctx context.Context, owner, n uint64, wake func(),
+) (sequence.Block, uint64, values.PendingBlock, error) {
 	b := new(pendingBlock)
 	var pending bool
 	b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Handle.NextRange(ctx, owner, n, false) }, wake)

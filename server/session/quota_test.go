@@ -47,13 +47,15 @@ func TestMaxValuesPerSecond(t *testing.T) {
 		}
 
 		expect(t, play(t, m, limited[0], simple("set statement_timeout = '30s'"),
-			simple("select count(nextval('s')) from generate_series(1, 90)"), simple("show seqd.max_values_per_second")),
+			simple("select count(nextval('s')) from generate_series(1, 90)"),
+			simple("show seqd.max_values_per_second")),
 			"CommandComplete SET", "ReadyForQuery I", "CommandComplete SET", "ReadyForQuery I",
 			"RowDescription", `DataRow "90"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 			"RowDescription", `DataRow "100"`, "CommandComplete SHOW", "ReadyForQuery I")
 
 		denied := `ERROR 42501 permission denied to set parameter "seqd.max_values_per_second"`
-		expect(t, play(t, m, simple("create role joe login"), simple("alter role joe set seqd.max_values_per_second = 7"),
+		expect(t, play(t, m, simple("create role joe login"),
+			simple("alter role joe set seqd.max_values_per_second = 7"),
 			simple("set session authorization joe"), simple("set seqd.max_values_per_second = 0"),
 			simple("alter role joe reset seqd.max_values_per_second")),
 			"CommandComplete CREATE ROLE", "ReadyForQuery I", "CommandComplete ALTER ROLE", "ReadyForQuery I",

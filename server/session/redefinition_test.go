@@ -58,7 +58,11 @@ func TestUnarchivedDDLRedirectsNoCall(t *testing.T) {
 		{"alter sequence live.q rename to old", path, "select nextval('q')"},
 		{"alter schema live rename to old", path, "select nextval('q')"},
 		{"grant usage on schema staged to app", "set search_path = staged, live; set role app", "select nextval('q')"},
-		{"revoke usage on schema live from app", path + "; grant usage on schema staged to app; set role app", "select nextval('q')"},
+		{
+			"revoke usage on schema live from app",
+			path + "; grant usage on schema staged to app; set role app",
+			"select nextval('q')",
+		},
 		{"grant team to app", "set search_path = staged, live; set role app", "select nextval('q')"},
 		{"alter role postgres set search_path = staged", "reconnect", "select nextval('staged.u')"},
 		{"alter database postgres set app.sequence = 's2'", "reconnect", "select nextval('s')"},
@@ -67,11 +71,27 @@ func TestUnarchivedDDLRedirectsNoCall(t *testing.T) {
 		{"drop function pick(int)", "", "select pick(1)"},
 		{"create or replace view ids as select nextval('s2')", "", "table ids"},
 		{"create or replace view ids as select nextval('s2')", "", "table outer_ids"},
-		{"alter table orders rename to old; alter table orders2 rename to orders", "", "select nextval(pg_get_serial_sequence('orders', 'id'))"},
-		{"alter table orders rename id to old; alter table orders rename other to id", "", "select nextval(pg_get_serial_sequence('orders', 'id'))"},
+		{
+			"alter table orders rename to old; alter table orders2 rename to orders",
+			"",
+			"select nextval(pg_get_serial_sequence('orders', 'id'))",
+		},
+		{
+			"alter table orders rename id to old; alter table orders rename other to id",
+			"",
+			"select nextval(pg_get_serial_sequence('orders', 'id'))",
+		},
 		{"drop table live.o", path, "select nextval(pg_get_serial_sequence('o', 'id'))"},
-		{"alter table orders alter id set default nextval('s2')", "", "create temp table if not exists m (like orders including defaults); drop table m"},
-		{"alter domain id set default nextval('s2')", "create temp table mine (id id)", "insert into mine default values returning id"},
+		{
+			"alter table orders alter id set default nextval('s2')",
+			"",
+			"create temp table if not exists m (like orders including defaults); drop table m",
+		},
+		{
+			"alter domain id set default nextval('s2')",
+			"create temp table mine (id id)",
+			"insert into mine default values returning id",
+		},
 	} {
 		for _, form := range bothProtocols[:2-strings.Count(c[2], ";")] { // Several statements need a Query message.
 			if r := withUnarchived(t, c[0], c[1], c[2], form); r.code != "58030" || len(r.fields) > 0 {
@@ -112,11 +132,19 @@ func TestCatalogShowsUnarchivedDDLWithWarning(t *testing.T) {
 	b, c := startLagging(t)
 	for _, down := range []bool{false, true} {
 		b.down.Store(down)
-		for _, sql := range []string{"table pg_type", "select relname from pg_class, pg_namespace", "table information_schema.sequences",
-			"select obj_description('plain'::regclass)", "select to_regclass('gone')", "select pg_get_functiondef('latest'::regproc)",
-			"select last_value from pg_sequences where sequencename = 'plain'"} {
+		for _, sql := range []string{
+			"table pg_type",
+			"select relname from pg_class, pg_namespace",
+			"table information_schema.sequences",
+			"select obj_description('plain'::regclass)",
+			"select to_regclass('gone')",
+			"select pg_get_functiondef('latest'::regproc)",
+			"select last_value from pg_sequences where sequencename = 'plain'",
+		} {
 			r := c.ask(query(sql))
-			warnings := slices.DeleteFunc(r.other, func(text string) bool { return !strings.Contains(text, "not archived") })
+			warnings := slices.DeleteFunc(r.other, func(text string) bool {
+				return !strings.Contains(text, "not archived")
+			})
 			if r.code != "" || len(r.fields) == 0 || b.waits.Swap(0) == 0 || (len(warnings) == 1) != down {
 				t.Errorf("%s: %s %s, warnings %q", sql, r.code, r.message, warnings)
 			}

@@ -149,7 +149,8 @@ func TestInvalidStartupIsRefused(t *testing.T) {
 	}{
 		{Config{User: "nobody", Database: "postgres"}, `FATAL: role "nobody" does not exist (SQLSTATE 28000)`},
 		{Config{User: "postgres", Database: "nowhere"}, `FATAL: database "nowhere" does not exist (SQLSTATE 3D000)`},
-		{Config{User: "postgres", Database: "postgres", Options: "-c work_mem=lots"}, `FATAL: invalid value for parameter "work_mem": "lots" (SQLSTATE 22023)`},
+		{Config{User: "postgres", Database: "postgres", Options: "-c work_mem=lots"},
+			`FATAL: invalid value for parameter "work_mem": "lots" (SQLSTATE 22023)`},
 	} {
 		c.cfg.Backend = newMemory()
 		c.cfg.Conn = &script{}
@@ -180,11 +181,13 @@ func TestImplicitTransactionOfSeveralStatements(t *testing.T) {
 }
 
 func TestFailedTransactionIgnoresCommands(t *testing.T) {
-	expect(t, play(t, newMemory(), simple("begin"), simple("create sequence s"), simple("nonsense"), simple("select 1"), simple("commit"), simple("select nextval('s')")),
+	expect(t, play(t, newMemory(), simple("begin"), simple("create sequence s"), simple("nonsense"),
+		simple("select 1"), simple("commit"), simple("select nextval('s')")),
 		"CommandComplete BEGIN", "ReadyForQuery T",
 		"CommandComplete CREATE SEQUENCE", "ReadyForQuery T",
 		`ERROR 42601 syntax error at or near "nonsense"`, "ReadyForQuery E",
-		"ERROR 25P02 current transaction is aborted, commands ignored until end of transaction block", "ReadyForQuery E",
+		"ERROR 25P02 current transaction is aborted, commands ignored until end of transaction block",
+		"ReadyForQuery E",
 		"CommandComplete ROLLBACK", "ReadyForQuery I",
 		`ERROR 42P01 relation "s" does not exist`, "ReadyForQuery I")
 }
@@ -195,7 +198,8 @@ func TestPanicFailsOnlyItsStatement(t *testing.T) {
 	m := newMemory()
 	m.catchUp = func() { panic("a bug") }
 
-	expect(t, play(t, m, simple("begin; create sequence s"), simple("select nextval('nowhere')"), simple("rollback"), simple("select 1")),
+	expect(t, play(t, m, simple("begin; create sequence s"), simple("select nextval('nowhere')"),
+		simple("rollback"), simple("select 1")),
 		"CommandComplete BEGIN", "CommandComplete CREATE SEQUENCE", "ReadyForQuery T",
 		"ERROR XX000 statement failed because of an internal error", "ReadyForQuery E",
 		"CommandComplete ROLLBACK", "ReadyForQuery I",
@@ -226,15 +230,18 @@ func TestRowLimitWithoutExecutor(t *testing.T) {
 		&pgproto3.Parse{Query: "select nextval('s')"}, &pgproto3.Bind{},
 		&pgproto3.Execute{MaxRows: 1}, &pgproto3.Execute{MaxRows: 1}, &pgproto3.Sync{}, simple("select nextval('s')")),
 		"CommandComplete CREATE SEQUENCE", "ReadyForQuery I",
-		"ParseComplete", "BindComplete", `DataRow "1"`, "PortalSuspended", "CommandComplete SELECT 0", "ReadyForQuery I",
+		"ParseComplete", "BindComplete", `DataRow "1"`, "PortalSuspended",
+		"CommandComplete SELECT 0", "ReadyForQuery I",
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 }
 
 // TestCachedBlockOutlivesItsCommit checks that values cached by the transaction that created the sequence are still
 // used after the commit.
 func TestCachedBlockOutlivesItsCommit(t *testing.T) {
-	expect(t, play(t, newMemory(), simple("begin; create sequence s cache 10; select nextval('s'); commit"), simple("select nextval('s')")),
-		"CommandComplete BEGIN", "CommandComplete CREATE SEQUENCE", "RowDescription", `DataRow "1"`, "CommandComplete SELECT 1",
+	expect(t, play(t, newMemory(), simple("begin; create sequence s cache 10; select nextval('s'); commit"),
+		simple("select nextval('s')")),
+		"CommandComplete BEGIN", "CommandComplete CREATE SEQUENCE", "RowDescription",
+		`DataRow "1"`, "CommandComplete SELECT 1",
 		"CommandComplete COMMIT", "ReadyForQuery I",
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 }
@@ -251,7 +258,12 @@ func TestNamesCreatedOnOtherNodesAreFound(t *testing.T) {
 		{simple("select n::regclass from (values ('s')) v(n)")},
 		{simple("select 1/(to_regclass('s') is not null)::int")},
 		{simple("select nextval(concat('s', ''))")},
-		{&pgproto3.Parse{Query: "select nextval($1)"}, &pgproto3.Bind{Parameters: [][]byte{[]byte("s")}}, &pgproto3.Execute{}, &pgproto3.Sync{}},
+		{
+			&pgproto3.Parse{Query: "select nextval($1)"},
+			&pgproto3.Bind{Parameters: [][]byte{[]byte("s")}},
+			&pgproto3.Execute{},
+			&pgproto3.Sync{},
+		},
 	} {
 		m := newMemory()
 		m.catchUp = func() {
@@ -270,7 +282,8 @@ func TestNamesCreatedOnOtherNodesAreFound(t *testing.T) {
 // lookups fail.
 func TestOneCatchUpPerStatement(t *testing.T) {
 	m := newMemory()
-	expect(t, play(t, m, simple("select count(to_regclass('s' || n)) from generate_series(1, 100) n; select to_regclass('s')")),
+	expect(t, play(t, m,
+		simple("select count(to_regclass('s' || n)) from generate_series(1, 100) n; select to_regclass('s')")),
 		"RowDescription", `DataRow "0"`, "CommandComplete SELECT 1",
 		"RowDescription", "DataRow \"\"", "CommandComplete SELECT 1", "ReadyForQuery I")
 
@@ -294,7 +307,8 @@ func TestRoleOfTheNode(t *testing.T) {
 		if turn.last {
 			return io.EOF
 		}
-		c.in = append(c.in, simple("begin; set local work_mem = '1MB'"), simple("rollback"), simple("select pg_is_in_recovery()"))
+		c.in = append(c.in, simple("begin; set local work_mem = '1MB'"), simple("rollback"),
+			simple("select pg_is_in_recovery()"))
 		return nil
 	}
 
@@ -332,7 +346,8 @@ func TestStaleness(t *testing.T) {
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 
 	reject := "ERROR 57P03 the catalog of this node is older than seqd.max_staleness allows"
-	expect(t, play(t, m, simple("set seqd.max_staleness = '12s'"), ask, simple("select nextval('s')"), simple("show seqd.max_staleness"),
+	expect(t, play(t, m, simple("set seqd.max_staleness = '12s'"), ask, simple("select nextval('s')"),
+		simple("show seqd.max_staleness"),
 		simple("set seqd.max_staleness = '1min'"), ask, simple("set seqd.max_staleness = 0"), ask),
 		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I",
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I",
@@ -351,7 +366,8 @@ func TestStaleness(t *testing.T) {
 		m.follows = true
 	}
 
-	expect(t, play(t, m, simple("set seqd.max_staleness = 0"), simple("select start_value from pg_sequence_parameters('s'::regclass)")),
+	expect(t, play(t, m, simple("set seqd.max_staleness = 0"),
+		simple("select start_value from pg_sequence_parameters('s'::regclass)")),
 		"CommandComplete SET", "ReadyForQuery I",
 		"RowDescription", `DataRow "9"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 
@@ -496,7 +512,8 @@ func TestCachedValuesAreConfirmed(t *testing.T) {
 	s := open(t, m, c)
 	const draw = "select nextval('s')"
 	for i, arrive := range [][]pgproto3.FrontendMessage{
-		{simple("create sequence s cache 100")}, {simple(draw)}, {simple(draw)}, {simple(draw)}, {simple(draw), simple(draw), simple(draw)},
+		{simple("create sequence s cache 100")}, {simple(draw)}, {simple(draw)}, {simple(draw)},
+		{simple(draw), simple(draw), simple(draw)},
 	} {
 		c.in = arrive
 		m.confirms = 0

@@ -69,7 +69,8 @@ func (s *state) readSettings() {
 	style := s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
 	old := s.settingsCache
-	if literals != old.strings || (old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
+	if literals != old.strings ||
+		(old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
 		s.session.clearTextCaches()
 	}
 

@@ -54,7 +54,8 @@ func (o memoryOwner) Shed(why budget.Shortage, terminate bool) budget.Outcome {
 		s.conn.Interrupt()
 	}
 
-	s.log.Warn(message, "pid", s.pid, "user", s.identity.Login().Name, "client", s.entry.Client(), "session_memory", budget.Size(why.Session),
+	s.log.Warn(message, "pid", s.pid, "user", s.identity.Login().Name, "client", s.entry.Client(),
+		"session_memory", budget.Size(why.Session),
 		"role_memory", budget.Size(why.Role), "limit", budget.Size(why.Limit), "heap_full", why.HeapFull)
 	return outcome
 }
@@ -112,7 +113,9 @@ func (s *Session) dropCaches() {
 
 // reparse restores the syntax tree that dropCaches has discarded.
 func (s *Session) reparse(p *prepared) error {
-	statements, err := s.cache.statements.Parse(*p.source, parser.Strings{}, s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
+	// Parse has sent the notices.
+	statements, err := s.cache.statements.Parse(*p.source, parser.Strings{},
+		s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {})
 	if err != nil {
 		statements, err = s.parseLaterSyntax(*p.source, parser.Strings{}, err)
 		if err != nil {

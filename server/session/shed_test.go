@@ -45,13 +45,16 @@ func atEachStep(t *testing.T, setup []pgproto3.FrontendMessage, test func(budget
 
 func TestParameterTypesSurviveDropCachesDuringReplan(t *testing.T) {
 	setup := []pgproto3.FrontendMessage{
-		simple("CREATE TABLE t (a int)"), &pgproto3.Parse{Name: "p", Query: "SELECT a FROM t WHERE a = $1"}, &pgproto3.Sync{},
+		simple("CREATE TABLE t (a int)"),
+		&pgproto3.Parse{Name: "p", Query: "SELECT a FROM t WHERE a = $1"},
+		&pgproto3.Sync{},
 		simple("CREATE SEQUENCE s"), // Invalidates the plan.
 	}
 
 	atEachStep(t, setup, func(s budgeted) {
 		for range 2 {
-			s.send(&pgproto3.Bind{PreparedStatement: "p", Parameters: [][]byte{[]byte("1")}}, &pgproto3.Execute{}, &pgproto3.Sync{})
+			s.send(&pgproto3.Bind{PreparedStatement: "p", Parameters: [][]byte{[]byte("1")}},
+				&pgproto3.Execute{}, &pgproto3.Sync{})
 		}
 	})
 }

@@ -26,46 +26,73 @@ func TestShuffledKeyWarnings(t *testing.T) {
 		CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id = next_id(); RETURN NEW; END'`)
 
 	for script, warns := range map[string]bool{
-		"CREATE TABLE t (id serial PRIMARY KEY)\n" + shuffle:                                                                             true,
-		"CREATE TABLE t (id serial)\n" + shuffle:                                                                                         true,
-		"CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int, PRIMARY KEY (n, id))\n" + shuffle:                                   true,
-		"CREATE TABLE t (id serial PRIMARY KEY)\nSECURITY LABEL FOR seqd ON SEQUENCE t_id_seq IS 'values=shuffled'":                      true,
-		"CREATE TABLE t (" + filled + " PRIMARY KEY)":                                                                                    true,
-		"CREATE TABLE t (id bigint DEFAULT nextval('shuffled'::text), PRIMARY KEY (id))":                                                 true,
-		unfilled + "ALTER TABLE t ALTER id SET DEFAULT nextval('shuffled'), ALTER n SET DEFAULT 1":                                       true,
-		unfilled + "CREATE SEQUENCE s AS int OWNED BY t.id WITH (values = shuffled)":                                                     true,
-		unfilled + "CREATE SEQUENCE s AS int WITH (values = shuffled)\nALTER SEQUENCE s OWNED BY t.id":                                   true,
-		keyed + "CREATE TABLE u (LIKE t INCLUDING ALL)":                                                                                  true,
-		"CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)\n" + shuffle + "\nCREATE TABLE u (LIKE t INCLUDING ALL)":                   true,
-		"CREATE TABLE t (n int PRIMARY KEY, " + filled + ")\nALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)":                 true,
-		"CREATE TABLE t (" + filled + ")\nCREATE UNIQUE INDEX i ON t (id)\nALTER TABLE t ADD PRIMARY KEY USING INDEX i":                  true,
-		keyed + insert + "ORDER BY n RETURNING id":                                                                                       true,
-		keyed + insert + "ORDER BY n RETURNING *":                                                                                        true,
-		unfilled + "INSERT INTO t (n, id) SELECT n, nextval('shuffled')" + rows + "ORDER BY n RETURNING id, id AS id__1":                 true,
-		"CREATE TABLE t (id bigint DEFAULT 7 + nextval('shuffled') PRIMARY KEY, n int, m serial)\n" + insert + "ORDER BY n RETURNING id": true,
-		"CREATE TABLE t (id wrapped PRIMARY KEY, n int)\n" + insert + "ORDER BY n RETURNING id":                                          true,
-		unfilled + "CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION fill()\n" + insert + "ORDER BY n RETURNING id":     true,
-		"CREATE TABLE t (k serial PRIMARY KEY, n int, " + filled + ")\n" + insert + "ORDER BY n RETURNING id":                            true,
+		"CREATE TABLE t (id serial PRIMARY KEY)\n" +
+			shuffle: true,
+		"CREATE TABLE t (id serial)\n" +
+			shuffle: true,
+		"CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int, PRIMARY KEY (n, id))\n" +
+			shuffle: true,
+		"CREATE TABLE t (id serial PRIMARY KEY)\nSECURITY LABEL FOR seqd ON SEQUENCE t_id_seq IS 'values=shuffled'": true,
+		"CREATE TABLE t (" + filled +
+			" PRIMARY KEY)": true,
+		"CREATE TABLE t (id bigint DEFAULT nextval('shuffled'::text), PRIMARY KEY (id))":               true,
+		unfilled + "ALTER TABLE t ALTER id SET DEFAULT nextval('shuffled'), ALTER n SET DEFAULT 1":     true,
+		unfilled + "CREATE SEQUENCE s AS int OWNED BY t.id WITH (values = shuffled)":                   true,
+		unfilled + "CREATE SEQUENCE s AS int WITH (values = shuffled)\nALTER SEQUENCE s OWNED BY t.id": true,
+		keyed + "CREATE TABLE u (LIKE t INCLUDING ALL)":                                                true,
+		"CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)\n" + shuffle +
+			"\nCREATE TABLE u (LIKE t INCLUDING ALL)": true,
+		"CREATE TABLE t (n int PRIMARY KEY, " + filled +
+			")\nALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)": true,
+		"CREATE TABLE t (" + filled +
+			")\nCREATE UNIQUE INDEX i ON t (id)\nALTER TABLE t ADD PRIMARY KEY USING INDEX i": true,
+		keyed + insert + "ORDER BY n RETURNING id": true,
+		keyed + insert + "ORDER BY n RETURNING *":  true,
+		unfilled + "INSERT INTO t (n, id) SELECT n, nextval('shuffled')" + rows +
+			"ORDER BY n RETURNING id, id AS id__1": true,
+		"CREATE TABLE t (id bigint DEFAULT 7 + nextval('shuffled') PRIMARY KEY, n int, m serial)\n" + insert +
+			"ORDER BY n RETURNING id": true,
+		"CREATE TABLE t (id wrapped PRIMARY KEY, n int)\n" + insert +
+			"ORDER BY n RETURNING id": true,
+		unfilled + "CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION fill()\n" + insert +
+			"ORDER BY n RETURNING id": true,
+		"CREATE TABLE t (k serial PRIMARY KEY, n int, " + filled + ")\n" + insert +
+			"ORDER BY n RETURNING id": true,
 
-		"CREATE TABLE t (n int PRIMARY KEY, " + filled + ")\n" + insert + "ORDER BY n DESC RETURNING *":                  false,
-		"CREATE TABLE t (id bigint DEFAULT -nextval('timed') PRIMARY KEY, n int)\n" + insert + "ORDER BY n RETURNING id": false,
-		"CREATE TABLE t (n int PRIMARY KEY, " + filled + ")\n" + insert + "UNION SELECT 0 ORDER BY n DESC RETURNING *":   false,
-		"CREATE TABLE t (n serial PRIMARY KEY, id serial UNIQUE)\n" + shuffle:                                            false,
-		"CREATE TABLE t (n serial PRIMARY KEY, " + filled + " UNIQUE)":                                                   false,
-		"CREATE TABLE t (n int)\nALTER TABLE t ADD " + filled + ", ADD PRIMARY KEY (n)":                                  false,
-		"CREATE TABLE t (n int PRIMARY KEY, " + filled + ")\nALTER TABLE t DROP CONSTRAINT t_pkey":                       false,
-		"CREATE TABLE t (id bigint DEFAULT nextval('timed') PRIMARY KEY)":                                                false,
-		"SET check_function_bodies = off\nCREATE TABLE t (" + filled + ")":                                               false,
-		keyed + "ALTER TABLE t ADD m int, ALTER n SET DEFAULT 1":                                                         false,
-		keyed + "ALTER SEQUENCE shuffled CACHE 5":                                                                        false,
-		keyed + "INSERT INTO t (n) VALUES (1), (2) RETURNING id":                                                         false,
-		keyed + insert + "RETURNING id":                                                                                  false,
-		keyed + insert + "ORDER BY n":                                                                                    false,
-		keyed + insert + "ORDER BY n RETURNING n":                                                                        false,
-		keyed + insert + "ORDER BY n LIMIT 2 RETURNING id":                                                               false,
-		keyed + insert + "WHERE n = 1 ORDER BY n RETURNING id":                                                           false,
-		keyed + "INSERT INTO t (id) SELECT n" + rows + "ORDER BY n RETURNING id":                                         false,
-		"CREATE TABLE t (k serial PRIMARY KEY, n int, " + filled + ")\n" + insert + "ORDER BY n RETURNING *":             false,
+		"CREATE TABLE t (n int PRIMARY KEY, " + filled + ")\n" + insert +
+			"ORDER BY n DESC RETURNING *": false,
+		"CREATE TABLE t (id bigint DEFAULT -nextval('timed') PRIMARY KEY, n int)\n" + insert +
+			"ORDER BY n RETURNING id": false,
+		"CREATE TABLE t (n int PRIMARY KEY, " + filled + ")\n" + insert +
+			"UNION SELECT 0 ORDER BY n DESC RETURNING *": false,
+		"CREATE TABLE t (n serial PRIMARY KEY, id serial UNIQUE)\n" +
+			shuffle: false,
+		"CREATE TABLE t (n serial PRIMARY KEY, " + filled +
+			" UNIQUE)": false,
+		"CREATE TABLE t (n int)\nALTER TABLE t ADD " + filled +
+			", ADD PRIMARY KEY (n)": false,
+		"CREATE TABLE t (n int PRIMARY KEY, " + filled +
+			")\nALTER TABLE t DROP CONSTRAINT t_pkey": false,
+		"CREATE TABLE t (id bigint DEFAULT nextval('timed') PRIMARY KEY)": false,
+		"SET check_function_bodies = off\nCREATE TABLE t (" + filled +
+			")": false,
+		keyed + "ALTER TABLE t ADD m int, ALTER n SET DEFAULT 1": false,
+		keyed + "ALTER SEQUENCE shuffled CACHE 5":                false,
+		keyed + "INSERT INTO t (n) VALUES (1), (2) RETURNING id": false,
+		keyed + insert +
+			"RETURNING id": false,
+		keyed + insert +
+			"ORDER BY n": false,
+		keyed + insert +
+			"ORDER BY n RETURNING n": false,
+		keyed + insert +
+			"ORDER BY n LIMIT 2 RETURNING id": false,
+		keyed + insert +
+			"WHERE n = 1 ORDER BY n RETURNING id": false,
+		keyed + "INSERT INTO t (id) SELECT n" + rows +
+			"ORDER BY n RETURNING id": false,
+		"CREATE TABLE t (k serial PRIMARY KEY, n int, " + filled + ")\n" + insert +
+			"ORDER BY n RETURNING *": false,
 	} {
 		var last response
 		for statement := range strings.SplitSeq(script, "\n") {
@@ -79,7 +106,8 @@ func TestShuffledKeyWarnings(t *testing.T) {
 		if warns {
 			want++
 		}
-		if len(last.other) != want || (warns && !strings.Contains(last.other[0], "gets unordered values from shuffled sequence")) {
+		if len(last.other) != want ||
+			(warns && !strings.Contains(last.other[0], "gets unordered values from shuffled sequence")) {
 			t.Errorf("%s\ngot %q, want a warning: %t", script, last.other, warns)
 		}
 

@@ -15,7 +15,8 @@ const labelShuffled = "SECURITY LABEL FOR seqd ON SEQUENCE s IS '" + shuffledLab
 // other tests, which compare positions, to known values.
 func TestShuffledValuesMatchTheManual(t *testing.T) {
 	c := logIn(t, startServer(t).Pipe())
-	got := c.exec("BEGIN; CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999; " + labelShuffled + "; SELECT nextval('s')")
+	got := c.exec("BEGIN; CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999; " + labelShuffled +
+		"; SELECT nextval('s')")
 	got = append(got, c.exec("COMMIT; SELECT nextval('s') FROM generate_series(1, 2)")...)
 	if want := []string{"397184439", "496608521", "867690552"}; !slices.Equal(got, want) {
 		t.Errorf("got %s, want %s", got, want)
@@ -48,7 +49,9 @@ func TestPermutationChangesDuringCall(t *testing.T) {
 			{allocatedFirst: true}, {allocatedFirst: true, used: true},
 			{allocatedFirst: true, lags: true}, {allocatedFirst: true, used: true, lags: true},
 		} {
-			t.Run(fmt.Sprintf("%s %+v", []string{"label", "range"}[i], timing), func(t *testing.T) { change.test(t, timing) })
+			t.Run(fmt.Sprintf("%s %+v", []string{"label", "range"}[i], timing), func(t *testing.T) {
+				change.test(t, timing)
+			})
 		}
 	}
 }

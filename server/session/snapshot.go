@@ -37,7 +37,8 @@ func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 		return sqlstate.New(sqlstate.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	}
 	if s.cachedSettings().isolation == readCommitted {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
+		return sqlstate.New(sqlstate.FeatureNotSupported,
+			"a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
 
 	finished, contents, err := s.entry.ImportSnapshot(v.Values[0].(*parser.Const).Text)

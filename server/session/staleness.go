@@ -108,7 +108,8 @@ func readsCatalog(stmt parser.Statement) bool {
 	switch stmt := stmt.(type) {
 	case *parser.VariableSetStmt:
 		return stmt.Name == "role" || stmt.Name == "session_authorization"
-	case *parser.TransactionStmt, *parser.VariableShowStmt, *parser.DiscardStmt, *parser.DeallocateStmt, *parser.CloseStmt:
+	case *parser.TransactionStmt, *parser.VariableShowStmt, *parser.DiscardStmt,
+		*parser.DeallocateStmt, *parser.CloseStmt:
 		return false
 	}
 
@@ -127,7 +128,8 @@ const staleWarningAfter = 4 * time.Second
 // without the leader or an offline lease.
 func (s *Session) checkStaleness(p *prepared) error {
 	limit := s.cachedSettings().maxStaleness
-	if p.plan == nil || !p.readsCatalog || (onlyNextval(p.plan) && (p.plan.NextvalSeries() == nil || s.freshness == outdated)) {
+	if p.plan == nil || !p.readsCatalog ||
+		(onlyNextval(p.plan) && (p.plan.NextvalSeries() == nil || s.freshness == outdated)) {
 		return nil
 	}
 

@@ -40,7 +40,12 @@ const swap = "alter sequence s rename to old; create sequence s start 100"
 
 func TestAcknowledgedDDLIsVisible(t *testing.T) {
 	prepared := func(sql, argument string) []pgproto3.FrontendMessage {
-		return []pgproto3.FrontendMessage{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{Parameters: [][]byte{[]byte(argument)}}, &pgproto3.Execute{}, &pgproto3.Sync{}}
+		return []pgproto3.FrontendMessage{
+			&pgproto3.Parse{Query: sql},
+			&pgproto3.Bind{Parameters: [][]byte{[]byte(argument)}},
+			&pgproto3.Execute{},
+			&pgproto3.Sync{},
+		}
 	}
 
 	one := func(sql string) []pgproto3.FrontendMessage { return []pgproto3.FrontendMessage{simple(sql)} }
@@ -53,7 +58,8 @@ func TestAcknowledgedDDLIsVisible(t *testing.T) {
 		{"create sequence s cache 10", swap, one("select nextval('s') + 0"), `DataRow "100"`},
 		{"create sequence s", swap, one("select nextval('s'::text)"), `DataRow "100"`},
 		{"create sequence s", swap, prepared("select nextval($1)", "s"), `DataRow "100"`},
-		{"create table t ()", "alter table t add x int", one("insert into t (x) values (1)"), "CommandComplete INSERT 0 1"},
+		{"create table t ()", "alter table t add x int", one("insert into t (x) values (1)"),
+			"CommandComplete INSERT 0 1"},
 		{"create type e as enum ()", "alter type e add value 'a'", prepared("select $1::e", "a"), `DataRow "a"`},
 		{"create view v as select 1 x", "create or replace view v as select 2 x", one("table v"), `DataRow "2"`},
 		{"select", "create role r", one("set role r; reset role"), "CommandComplete RESET"},

@@ -61,8 +61,14 @@ func TestStateIsIsolated(t *testing.T) {
 	reach(reflect.TypeFor[Session](), "", ofSession, map[string]bool{})
 
 	for _, closed := range []reflect.Type{
-		reflect.TypeFor[Session](), reflect.TypeFor[Conn](), reflect.TypeFor[Directory](), reflect.TypeFor[StatementCache](),
-		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[declaredCursor](), reflect.TypeFor[fastEntry](),
+		reflect.TypeFor[Session](),
+		reflect.TypeFor[Conn](),
+		reflect.TypeFor[Directory](),
+		reflect.TypeFor[StatementCache](),
+		reflect.TypeFor[portal](),
+		reflect.TypeFor[prepared](),
+		reflect.TypeFor[declaredCursor](),
+		reflect.TypeFor[fastEntry](),
 	} {
 		if ofState[closed] {
 			t.Errorf("%s is reachable from state", closed)

@@ -146,7 +146,8 @@ func TestIndexesReleaseDeletedRows(t *testing.T) {
 	for _, create := range []string{"CREATE TABLE", "CREATE TEMP TABLE", "BEGIN; CREATE TABLE"} {
 		for _, remove := range []string{"DROP TABLE t", "TRUNCATE t", "UPDATE t SET v = ''"} {
 			s, _ := openIndexed(t, 1<<30, create)
-			s.send(simple("UPDATE t SET v = repeat(v, 100); CREATE INDEX ON t (id)"), simple("SELECT FROM t WHERE id = 1"))
+			s.send(simple("UPDATE t SET v = repeat(v, 100); CREATE INDEX ON t (id)"),
+				simple("SELECT FROM t WHERE id = 1"))
 			var table engine.OID
 
 			s.db().Tables(func(t *engine.Table) bool {

@@ -80,8 +80,12 @@ func TestFootprintIsRealistic(t *testing.T) {
 
 	const columns = "id serial PRIMARY KEY, name text NOT NULL UNIQUE, created timestamptz DEFAULT now(), a int CHECK (a > 0), b int"
 	for _, ddl := range []string{
-		"CREATE SEQUENCE sequence_%d", "CREATE TABLE table_%d (" + columns + ")", "CREATE SCHEMA schema_%d", "CREATE ROLE role_%d",
-		"CREATE TYPE type_%d AS ENUM ('a', 'b', 'c', 'd', 'e', 'f')", "CREATE VIEW view_%d AS SELECT relname, relkind FROM pg_class WHERE oid > 1",
+		"CREATE SEQUENCE sequence_%d",
+		"CREATE TABLE table_%d (" + columns + ")",
+		"CREATE SCHEMA schema_%d",
+		"CREATE ROLE role_%d",
+		"CREATE TYPE type_%d AS ENUM ('a', 'b', 'c', 'd', 'e', 'f')",
+		"CREATE VIEW view_%d AS SELECT relname, relkind FROM pg_class WHERE oid > 1",
 	} {
 		catalog := func() *engine.Catalog {
 			var sql strings.Builder

@@ -109,7 +109,8 @@ func (e evaluator) UseLabel(enum *engine.Type, label *engine.Label) error {
 	}
 
 	name := pgtypes.Format(pgtypes.OID(enum.OID))
-	err := sqlstate.Errorf(sqlstate.UnsafeNewEnumValueUsage, "unsafe use of new value \"%s\" of enum type %s", label.Name, name).
+	err := sqlstate.Errorf(sqlstate.UnsafeNewEnumValueUsage, "unsafe use of new value \"%s\" of enum type %s",
+		label.Name, name).
 		WithHint("New enum values must be committed before they can be used.")
 	if exempt {
 		e.warnInstead(err, "PostgreSQL 15 and 16 reject this statement. Later versions accept it.")
@@ -126,6 +127,7 @@ func (x ddlSession) DroppingOwnDatabase(name string) { x.s.session.droppingOwnDa
 // fails if that is the test database. They often hide the server's hint, so the remedy goes to the server log.
 func (s *Session) droppingOwnDatabase(name string) {
 	if s.directory.TestServer && name == dbname.Default {
-		s.log.Warn("a client tried to recreate the default database", "hint", "pass --database NAME, and let the tests use that database")
+		s.log.Warn("a client tried to recreate the default database",
+			"hint", "pass --database NAME, and let the tests use that database")
 	}
 }

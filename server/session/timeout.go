@@ -57,7 +57,8 @@ func (s *Session) timeTransaction() {
 		t.stopTimer()
 	case t.timer == nil:
 		t.timer = time.AfterFunc(d, func() {
-			s.Terminate(sqlstate.Fatalf(sqlstate.TransactionTimeout, "terminating connection due to transaction timeout"))
+			s.Terminate(sqlstate.Fatalf(sqlstate.TransactionTimeout,
+				"terminating connection due to transaction timeout"))
 		})
 	}
 }

@@ -36,9 +36,12 @@ func TestStatementTimeout(t *testing.T) {
 			set, sql, want string
 			takes          time.Duration
 		}{
-			{"SET statement_timeout = 100", "SET statement_timeout = 0; SELECT pg_sleep(0.2)", "CommandComplete SELECT 1", 200 * time.Millisecond},
-			{"SET statement_timeout = 300", "SELECT pg_sleep(0.2); SELECT pg_sleep(0.2)", "CommandComplete SELECT 1", 400 * time.Millisecond},
-			{"SET statement_timeout = 0", "SET statement_timeout = 50; SELECT pg_sleep(5)", timedOut, 50 * time.Millisecond},
+			{"SET statement_timeout = 100", "SET statement_timeout = 0; SELECT pg_sleep(0.2)",
+				"CommandComplete SELECT 1", 200 * time.Millisecond},
+			{"SET statement_timeout = 300", "SELECT pg_sleep(0.2); SELECT pg_sleep(0.2)",
+				"CommandComplete SELECT 1", 400 * time.Millisecond},
+			{"SET statement_timeout = 0", "SET statement_timeout = 50; SELECT pg_sleep(5)",
+				timedOut, 50 * time.Millisecond},
 			{"SET statement_timeout = 50", "SELECT pg_sleep(5)", timedOut, 50 * time.Millisecond},
 		} {
 			began := time.Now()
@@ -97,7 +100,9 @@ func TestStatementTimeoutBetweenMessages(t *testing.T) {
 			}
 
 			got := send(next, sync)
-			timedOut := slices.ContainsFunc(got, func(line string) bool { return strings.Contains(line, "statement timeout") })
+			timedOut := slices.ContainsFunc(got, func(line string) bool {
+				return strings.Contains(line, "statement timeout")
+			})
 			if timedOut != c.running {
 				t.Errorf("%s, then %T: %v", name, next, got)
 			}
@@ -112,7 +117,11 @@ func TestStatementTimeoutSkipsToSync(t *testing.T) {
 	s, send := pausable(t)
 	send(simple("SET statement_timeout = '1h'"))
 
-	for _, next := range []pgproto3.FrontendMessage{&pgproto3.Describe{ObjectType: 'S'}, &pgproto3.Bind{}, &pgproto3.Flush{}} {
+	for _, next := range []pgproto3.FrontendMessage{
+		&pgproto3.Describe{ObjectType: 'S'},
+		&pgproto3.Bind{},
+		&pgproto3.Flush{},
+	} {
 		send(parse)
 		s.deadline = s.deadline.Add(-2 * time.Hour)
 		got := send(next, parse, &pgproto3.Bind{}, &pgproto3.Execute{}, sync)

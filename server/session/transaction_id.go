@@ -94,12 +94,15 @@ func (e evaluator) ShowTransactions(finished *pgtypes.Snapshot) pgtypes.Snapshot
 	s := e.s
 	if !s.warnedOfSnapshot && s.directory.Sessions.HasOtherNodes() {
 		s.warnedOfSnapshot = true
-		s.notice(sqlstate.Warningf(sqlstate.Warning, "a transaction snapshot covers only the transactions of this node").
+		s.notice(sqlstate.Warningf(sqlstate.Warning,
+			"a transaction snapshot covers only the transactions of this node").
 			WithDetail("A transaction that is in progress on another node, such as a former leader, can appear finished. A reader that relies on the snapshot can miss its rows.").
 			WithHint("Connect the reader and all writers to the leader, with target_session_attrs=primary, and reconnect when the leader changes."))
 	}
 
 	shown := *finished
-	shown.Running = slices.DeleteFunc(slices.Sorted(slices.Values(shown.Running)), func(id uint64) bool { return id == s.tx.id })
+	shown.Running = slices.DeleteFunc(slices.Sorted(slices.Values(shown.Running)), func(id uint64) bool {
+		return id == s.tx.id
+	})
 	return shown
 }

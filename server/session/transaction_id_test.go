@@ -23,7 +23,10 @@ func TestTransactionIDsAreStored(t *testing.T) {
 		t.Errorf("ID %s is stored, although no client that changed something has asked for one", stored())
 	}
 
-	for _, sql := range []string{"SELECT txid_current(); INSERT INTO t DEFAULT VALUES", "INSERT INTO t DEFAULT VALUES; SELECT txid_current_if_assigned()"} {
+	for _, sql := range []string{
+		"SELECT txid_current(); INSERT INTO t DEFAULT VALUES",
+		"INSERT INTO t DEFAULT VALUES; SELECT txid_current_if_assigned()",
+	} {
 		if id := c.exec(sql)[0]; stored() != id {
 			t.Errorf("%s returned %s, but %s is stored", sql, id, stored())
 		}

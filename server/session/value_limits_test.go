@@ -51,7 +51,8 @@ func TestValuesAreMetered(t *testing.T) {
 	}
 
 	numbers := "{" + strings.Repeat("1e130000,", 100_000) + "1}"
-	expect("Bind", c.ExecParams(ctx, "SELECT $1::numeric[] IS NULL", [][]byte{[]byte(numbers)}, nil, nil, nil).Read().Err)
+	expect("Bind",
+		c.ExecParams(ctx, "SELECT $1::numeric[] IS NULL", [][]byte{[]byte(numbers)}, nil, nil, nil).Read().Err)
 	_, err = c.CopyFrom(ctx, strings.NewReader(numbers), "COPY t FROM STDIN")
 	expect("COPY FROM", err)
 }

@@ -25,7 +25,10 @@ func (s budgeted) attempt(messages ...pgproto3.FrontendMessage) string {
 func TestDescribingAValueKeepsTheOutcome(t *testing.T) {
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(1<<20, 1<<30, 2), 1)
 	s.send(simple("CREATE TABLE t (a bytea CHECK (length(a) < 10)); SET log_min_duration_statement = 0"))
-	bind := &pgproto3.Bind{ParameterFormatCodes: []int16{pgproto3.BinaryFormat}, Parameters: [][]byte{make([]byte, 700<<10)}}
+	bind := &pgproto3.Bind{
+		ParameterFormatCodes: []int16{pgproto3.BinaryFormat},
+		Parameters:           [][]byte{make([]byte, 700<<10)},
+	}
 	s.send(&pgproto3.Parse{Query: "SELECT length($1::bytea)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})
 
 	got := s.attempt(&pgproto3.Parse{Query: "INSERT INTO t VALUES ($1)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})

@@ -20,7 +20,8 @@ func (e evaluator) Workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 
 	if q.Do == engine.WorkerLease {
 		if _, exists := s.catalog().RoleByOID(role.OID); !exists {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "role \"%s\" was dropped and cannot lease a worker ID", role.Name).
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject,
+				"role \"%s\" was dropped and cannot lease a worker ID", role.Name).
 				WithHint("Reconnect as another role.")
 		}
 		if err := s.checkWritable("lease()"); err != nil {
@@ -31,7 +32,8 @@ func (e evaluator) Workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 		case pool == "":
 			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "worker ID pool name cannot be empty")
 		case len(pool) > maxPoolName:
-			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "worker ID pool name is too long (%d bytes, maximum %d)", len(pool), maxPoolName)
+			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "worker ID pool name is too long (%d bytes, maximum %d)",
+				len(pool), maxPoolName)
 		}
 
 		application, _ := s.settings.Get("application_name")

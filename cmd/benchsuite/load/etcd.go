@@ -31,7 +31,8 @@ const (
 // These are the headers of a request, encoded with HPACK (RFC 7541). Both start with ":method: POST" and
 // ":scheme: http". The first request adds four more to the dynamic table, and later requests refer to them.
 const (
-	firstHeaders = "\x83\x86" + "\x44\x14/etcdserverpb.KV/Put" + "\x41\x09127.0.0.1" + "\x5f\x10application/grpc" + "\x40\x02te\x08trailers"
+	firstHeaders = "\x83\x86" + "\x44\x14/etcdserverpb.KV/Put" + "\x41\x09127.0.0.1" +
+		"\x5f\x10application/grpc" + "\x40\x02te\x08trailers"
 	laterHeaders = "\x83\x86" + "\xc1\xc0\xbf\xbe"
 )
 

@@ -41,7 +41,8 @@ func TestSessions(t *testing.T) {
 	}
 
 	etcd := func() session { return &etcdSession{Etcd: Etcd{Key: number}} }
-	put := "\x00\x00\x42\x01\x04\x00\x00\x00\x01" + firstHeaders + "\x00\x00\x0d\x00\x01\x00\x00\x00\x01" + "\x00\x00\x00\x00\x08\x0a\x017\x12\x011\x20\x01"
+	put := "\x00\x00\x42\x01\x04\x00\x00\x00\x01" + firstHeaders + "\x00\x00\x0d\x00\x01\x00\x00\x00\x01" +
+		"\x00\x00\x00\x00\x08\x0a\x017\x12\x011\x20\x01"
 	trailers := frame(headersFrame, endHeaders|endStream, "status")
 	for _, c := range []struct {
 		name               string
@@ -51,12 +52,14 @@ func TestSessions(t *testing.T) {
 		{"pipeline", pipeline, row + row + ready, bind + execute + bind + execute + sync, ""},
 		{"SQL error", pipeline, row + failure + ready, "", "2200H"},
 		{"missing row", pipeline, row + ready, "", "1 rows instead of 2"},
-		{"script", sql(SQL{Script: []Statement{{"SELECT $1", number}, {"SET x = $1", previous}}, Mode: Simple}), row + ready + ready,
+		{"script", sql(SQL{Script: []Statement{{"SELECT $1", number}, {"SET x = $1", previous}}, Mode: Simple}),
+			row + ready + ready,
 			encode(&pgproto3.Query{String: "SELECT 7"}, &pgproto3.Query{String: "SET x = 42"}), ""},
 		{"Redis", redis, ":1\r\n:2\r\n", strings.Repeat("*2\r\n$4\r\nINCR\r\n$1\r\n7\r\n", 2), ""},
 		{"Redis error", redis, ":1\r\n-ERR full\r\n", "", "ERR full"},
-		{"etcd", etcd, frame(settingsFrame, 0, "") + frame(pingFrame, 0, "12345678") + frame(resetFrame, 0, "\x00\x00\x00\x00") +
-			frame(headersFrame, endHeaders, "ok") + frame(dataFrame, 0, "response") + trailers,
+		{"etcd", etcd,
+			frame(settingsFrame, 0, "") + frame(pingFrame, 0, "12345678") + frame(resetFrame, 0, "\x00\x00\x00\x00") +
+				frame(headersFrame, endHeaders, "ok") + frame(dataFrame, 0, "response") + trailers,
 			put + frame(settingsFrame, ack, "") + frame(pingFrame, ack, "12345678"), ""},
 		{"etcd error", etcd, trailers, "", "rejected"},
 		{"etcd reset", etcd, frame(resetFrame, 0, "\x00\x00\x00\x07"), "", "rejected"},
@@ -78,7 +81,8 @@ func TestSessions(t *testing.T) {
 				t.Errorf("%s: done %v, error %v", c.name, done, err)
 			}
 			if c.err == "" && (!done || err != nil || left != "" || len(in) > 0 || string(out) != c.sent) {
-				t.Errorf("%s: done %v, error %v, unread %q, sent\n%q, want\n%q", c.name, done, err, string(in)+left, out, c.sent)
+				t.Errorf("%s: done %v, error %v, unread %q, sent\n%q, want\n%q",
+					c.name, done, err, string(in)+left, out, c.sent)
 			}
 		}
 	}

@@ -86,7 +86,8 @@ func (l *loop) drain(p *Pool) error {
 
 // poll waits for events once, and handles them.
 func (l *loop) poll(timeout time.Duration) error {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll), uintptr(unsafe.Pointer(&l.events)), uintptr(len(l.events)),
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll),
+		uintptr(unsafe.Pointer(&l.events)), uintptr(len(l.events)),
 		uintptr(timeout.Milliseconds()), 0, 0)
 	if errno == unix.EINTR {
 		return nil

@@ -61,7 +61,8 @@ func TestEveryCallIsCounted(t *testing.T) {
 	}
 
 	// The number of arrivals does not depend on the server's speed. Its mean is 200, and its standard deviation 14.
-	if a.Values != wideRequests.Load() || b.Values != narrowRequests.Load() || int(b.Values) != len(b.Latencies) || b.Values < 100 || b.Values > 300 {
+	if a.Values != wideRequests.Load() || b.Values != narrowRequests.Load() ||
+		int(b.Values) != len(b.Latencies) || b.Values < 100 || b.Values > 300 {
 		t.Errorf("counted %d of %d and %d of %d calls", a.Values, wideRequests.Load(), b.Values, narrowRequests.Load())
 	}
 }

@@ -124,7 +124,8 @@ func (a *App) test(ctx context.Context, c *conn) {
 				a.uniqueName(), parent, "2026-01-01T10:00:00+00:00", `{"a": 1}`)
 		}
 		parent, _ = strconv.Atoi(id) // If the ID is invalid, the next query fails.
-		c.query(ctx, 1, named(`SELECT T."id", T."name", T."created", T."data" FROM T WHERE T."id" = $1 LIMIT 21`), parent)
+		c.query(ctx, 1,
+			named(`SELECT T."id", T."name", T."created", T."data" FROM T WHERE T."id" = $1 LIMIT 21`), parent)
 	}
 
 	c.query(ctx, 2, "SELECT a.id, a.name, b.name, count(c.id) FROM t5 a JOIN t2 b ON a.parent_id = b.id "+
@@ -168,12 +169,15 @@ func (a *App) Introspect(ctx context.Context) error {
 	}
 
 	for i := 0; i < tables; i += tables / 10 {
-		a.conn.query(ctx, columns, `SELECT a.attname, format_type(a.atttypid, a.atttypmod), pg_get_expr(d.adbin, d.adrelid), a.attnotnull, col_description(a.attrelid, a.attnum)
+		a.conn.query(ctx, columns,
+			`SELECT a.attname, format_type(a.atttypid, a.atttypmod), pg_get_expr(d.adbin, d.adrelid), a.attnotnull, col_description(a.attrelid, a.attnum)
 			FROM pg_attribute a LEFT JOIN pg_attrdef d ON (a.attrelid, a.attnum) = (d.adrelid, d.adnum) JOIN pg_type t ON t.oid = a.atttypid
 			WHERE a.attrelid = $1::regclass AND a.attnum > 0 ORDER BY a.attnum`, table(i))
-		a.conn.query(ctx, constraints, `SELECT c.conname, c.contype, pg_get_constraintdef(c.oid) FROM pg_constraint c JOIN pg_class r ON r.oid = c.conrelid
+		a.conn.query(ctx, constraints,
+			`SELECT c.conname, c.contype, pg_get_constraintdef(c.oid) FROM pg_constraint c JOIN pg_class r ON r.oid = c.conrelid
 			WHERE r.relname = $1 AND pg_table_is_visible(r.oid)`, table(i))
-		a.conn.query(ctx, columns, "SELECT column_name, data_type FROM information_schema.columns WHERE table_name = $1 AND table_schema = current_schema()", table(i))
+		a.conn.query(ctx, columns,
+			"SELECT column_name, data_type FROM information_schema.columns WHERE table_name = $1 AND table_schema = current_schema()", table(i))
 	}
 
 	return a.conn.err

@@ -19,7 +19,9 @@ func TestSteps(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for i, step := range []func(context.Context) error{a.Migrate, a.RollBack, a.Truncate, a.RollBack, a.InNewDatabase, a.Introspect, a.Vacuum} {
+		for i, step := range []func(context.Context) error{
+			a.Migrate, a.RollBack, a.Truncate, a.RollBack, a.InNewDatabase, a.Introspect, a.Vacuum,
+		} {
 			if err := step(t.Context()); err != nil {
 				t.Fatalf("%+v, step %d: %v", o, i, err)
 			}

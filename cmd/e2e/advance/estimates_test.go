@@ -22,8 +22,9 @@ func (c *company) restore(flags string) {
 func TestRestoreOfAQueue(t *testing.T) {
 	t.Parallel()
 
-	c := newShop(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE mixed WITH (values = shuffled); "+
-		"CREATE SEQUENCE keyed; SELECT setval('s', 500); INSERT INTO sequence_keys VALUES ('keyed', 'x', 1), ('keyed', 'y', 1)")
+	c := newShop(t,
+		withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE mixed WITH (values = shuffled); "+
+			"CREATE SEQUENCE keyed; SELECT setval('s', 500); INSERT INTO sequence_keys VALUES ('keyed', 'x', 1), ('keyed', 'y', 1)")
 	c.eu.Exec(retired + "DELETE FROM t")
 	c.run("seqd backup backup --node " + c.node)
 	last := c.ids.Number("SELECT last FROM seqd.nextval_range('s', 900000)")
@@ -86,12 +87,14 @@ func TestEstimateBeyondAColumn(t *testing.T) {
 			c := newShop(t, "CREATE SEQUENCE s; SELECT setval('s', 500)")
 			c.eu.Exec(retired)
 			advance := func(flag string) string {
-				return tooltest.Seqd(t, 0, "advance", advanceFile(c.ids, c.eu, c.us, entryIn("none", "SELECT id FROM t")), flag)
+				return tooltest.Seqd(t, 0,
+					"advance", advanceFile(c.ids, c.eu, c.us, entryIn("none", "SELECT id FROM t")), flag)
 			}
 
 			steps.cause(c)
 			for _, flag := range []string{"--dry-run", "--resume"} {
-				tooltest.WantLine(t, advance(flag), "warning: s: ", "does not fit public.t.id", "Widen", "restore again with --skip")
+				tooltest.WantLine(t, advance(flag), "warning: s: ", "does not fit public.t.id",
+					"Widen", "restore again with --skip")
 			}
 			wantWarning(t, advance("--check"), "")
 
@@ -120,13 +123,15 @@ CREATE FUNCTION f() RETURNS SETOF int LANGUAGE sql AS 'SELECT narrow FROM t'`)
 		"exhausted":       {"AS integer" + at(2147483647), "SELECT narrow FROM t", "widen its columns. If a restore"},
 		"no rows":         {beyond, "SELECT narrow FROM t WHERE wide > 3", "public.t.narrow"},
 		"widening cast":   {beyond, "SELECT narrow::bigint FROM t", "public.t.narrow"},
-		"one of two":      {beyond, "SELECT id FROM u UNION ALL SELECT narrow FROM t", "fit public.t.narrow in database a, so"},
-		"domain":          {at(32767), "SELECT small FROM t", "public.t.small"},
-		"numeric":         {at(999999), "SELECT digits FROM t", "public.t.digits"},
-		"varchar":         {at(999999), "SELECT short::bigint FROM t", "public.t.short"},
-		"function":        {beyond, "SELECT * FROM f()", "the column of the query on line 3"},
-		"time-ordered":    {"WITH (values = time)", "SELECT narrow FROM t", "public.t.narrow"},
-		"shuffled":        {"MINVALUE 9 WITH (values = shuffled)", "SELECT narrow FROM t", "largest value, 9223372036854775807,"},
+		"one of two": {beyond, "SELECT id FROM u UNION ALL SELECT narrow FROM t",
+			"fit public.t.narrow in database a, so"},
+		"domain":       {at(32767), "SELECT small FROM t", "public.t.small"},
+		"numeric":      {at(999999), "SELECT digits FROM t", "public.t.digits"},
+		"varchar":      {at(999999), "SELECT short::bigint FROM t", "public.t.short"},
+		"function":     {beyond, "SELECT * FROM f()", "the column of the query on line 3"},
+		"time-ordered": {"WITH (values = time)", "SELECT narrow FROM t", "public.t.narrow"},
+		"shuffled": {"MINVALUE 9 WITH (values = shuffled)", "SELECT narrow FROM t",
+			"largest value, 9223372036854775807,"},
 
 		"last that fits": {at(2147483646), "SELECT narrow FROM t", ""},
 		"bigint":         {beyond, "SELECT wide FROM t", ""},
@@ -137,7 +142,8 @@ CREATE FUNCTION f() RETURNS SETOF int LANGUAGE sql AS 'SELECT narrow FROM t'`)
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s "+c.options), shop, shop, entryIn("none", c.query))
+			file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s "+c.options),
+				shop, shop, entryIn("none", c.query))
 			wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--dry-run"), c.warning)
 		})
 	}

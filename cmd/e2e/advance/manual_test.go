@@ -37,7 +37,13 @@ CREATE TABLE documents (id text PRIMARY KEY, number_key text NOT NULL, number bi
 
 // newShop returns a company with the names and the file of docs/advance.md.
 func newShop(t *testing.T, sequences string) *company {
-	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: tooltest.InPostgres(t, manualTables), us: tooltest.InPostgres(t, manualTables)}
+	c := &company{
+		t:    t,
+		dir:  t.TempDir(),
+		node: ports.AddrForTest(t),
+		eu:   tooltest.InPostgres(t, manualTables),
+		us:   tooltest.InPostgres(t, manualTables),
+	}
 	c.start("old")
 	c.ids.Exec(sequences)
 	return c
@@ -49,7 +55,8 @@ func (c *company) localize(text string) string {
 	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.DSN(),
 		"host=pg1 dbname=shop user=watcher", c.eu.DSN()+reader, "host=pg2 dbname=shop user=watcher", c.us.DSN()+reader,
 		"sudo ", "", "seqd health", "seqd health --node "+c.node, "--data-dir /var/lib/seqd ", "",
-		"--hold", "--hold --skip 1 --data-dir data", "/var/backups/seqd", "backup", "/var/lib/prometheus/node-exporter/", "").Replace(text)
+		"--hold", "--hold --skip 1 --data-dir data", "/var/backups/seqd", "backup",
+		"/var/lib/prometheus/node-exporter/", "").Replace(text)
 }
 
 var (
@@ -79,7 +86,8 @@ func TestAdvancePage(t *testing.T) {
 		INSERT INTO tickets VALUES (5, 'acme'), (9, 'bolt'); INSERT INTO documents VALUES ('a', 'acme/2026', 1000), ('b', 'acme/2026', 1002)`)
 	c.us.Exec("INSERT INTO orders VALUES (1000412); INSERT INTO tickets VALUES (6, 'acme'); INSERT INTO documents VALUES ('c', 'acme/2026', 1001)")
 	c.run(c.localize(commandsOf(t, advancePage, "The file")[0]))
-	tooltest.WantLine(t, c.run("if seqd advance ids.yaml; then exit 1; fi"), "ids.yaml: line", "customer_numbers has no queries")
+	tooltest.WantLine(t, c.run("if seqd advance ids.yaml; then exit 1; fi"),
+		"ids.yaml: line", "customer_numbers has no queries")
 
 	c.followTranscript(advancePage, "Advancing")
 	c.followTranscript(advancePage, "Checking")
@@ -88,8 +96,12 @@ func TestAdvancePage(t *testing.T) {
 	tooltest.WantLine(t, metrics, `seqd_advance_ahead{database="postgres",name="public.orders",kind="plain"} 0`)
 
 	for call, want := range map[string]int64{
-		"nextval('orders')": 1000413, "nextval('tickets', 'acme')": 7, "nextval('tickets', 'bolt')": 10, "(SELECT last FROM counters)": 88,
-		"nextval('invoices', 'acme/2026', 'c')": 1001, "nextval('invoices', 'acme/2026', 'd')": 1003,
+		"nextval('orders')":                     1000413,
+		"nextval('tickets', 'acme')":            7,
+		"nextval('tickets', 'bolt')":            10,
+		"(SELECT last FROM counters)":           88,
+		"nextval('invoices', 'acme/2026', 'c')": 1001,
+		"nextval('invoices', 'acme/2026', 'd')": 1003,
 	} {
 		if got := c.ids.Number("SELECT " + call); got != want {
 			t.Errorf("%s = %d, want %d", call, got, want)
@@ -105,7 +117,8 @@ func (c *company) useShop(n int) {
 	tooltest.Store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
 	tooltest.Store(c.ids, c.us, "customers", "SELECT nextval('customer_numbers')"+series)
 	tooltest.Store(c.ids, c.eu, "tickets", "SELECT nextval('tickets', 'acme')")
-	tooltest.Store(c.ids, c.eu, "receipts", "INSERT INTO counters VALUES ('invoice', 1) ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last")
+	tooltest.Store(c.ids, c.eu, "receipts",
+		"INSERT INTO counters VALUES ('invoice', 1) ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last")
 }
 
 // TestRestoreProcedure runs the commands of the manual. After the data was saved, the old server created a sequence, and
@@ -123,7 +136,8 @@ func TestRestoreProcedure(t *testing.T) {
 			if command == "seqd restore" {
 				c.run("seqd backup backup --node " + c.node)
 			} else { // A copy of the data directory stands for a node that lags behind.
-				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
+				must.OK(t, errors.Join(c.server.Stop(),
+					os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
 				c.start("old")
 			}
 
@@ -211,13 +225,15 @@ func TestRenumberADuplicate(t *testing.T) {
 		t.Run(renumbered, func(t *testing.T) {
 			t.Parallel()
 
-			c := newShop(t, manualSequences+manualTickets+"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
+			c := newShop(t, manualSequences+manualTickets+
+				"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
 			c.eu.Exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
 			c.us.Exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
 			c.run("seqd backup backup --node " + c.node)
 			c.restore("")
 			c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
-			tooltest.WantLine(t, c.run("if seqd advance ids.yaml --resume; then exit 1; fi"), "both have the number 1001", "to NULL", "from sequence_requests")
+			tooltest.WantLine(t, c.run("if seqd advance ids.yaml --resume; then exit 1; fi"),
+				"both have the number 1001", "to NULL", "from sequence_requests")
 
 			for _, db := range []*tooltest.Database{c.eu, c.us} {
 				db.Exec("UPDATE documents SET number = NULL WHERE id = '" + renumbered + "'")

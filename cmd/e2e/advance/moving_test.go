@@ -27,7 +27,13 @@ INSERT INTO customers SELECT FROM generate_series(1, 70); DELETE FROM customers 
 INSERT INTO documents SELECT 'doc-' || n, 'acme/2026', n FROM generate_series(1, 900) n; DELETE FROM documents WHERE number IN (17, 900);
 INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
 
-	c := &company{t: t, dir: t.TempDir(), eu: shop, us: shop, ids: tooltest.InSeqd(t, code("1. Create the sequences", 0))}
+	c := &company{
+		t:   t,
+		dir: t.TempDir(),
+		eu:  shop,
+		us:  shop,
+		ids: tooltest.InSeqd(t, code("1. Create the sequences", 0)),
+	}
 	file := c.localize(code("2. Say where the IDs are", 0))
 	c.save("ids.yaml", file)
 
@@ -37,7 +43,9 @@ INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
 	}
 
 	shop.Exec(code("5. Switch to seqd", 0))
-	lines := slices.DeleteFunc(strings.Split(file, "\n"), func(line string) bool { return strings.Contains(line, "invoice_counters") })
+	lines := slices.DeleteFunc(strings.Split(file, "\n"), func(line string) bool {
+		return strings.Contains(line, "invoice_counters")
+	})
 	c.save("ids.yaml", strings.Join(lines, "\n"))
 
 	var first [3]int64
@@ -65,7 +73,8 @@ func TestMoveBack(t *testing.T) {
 	}
 	must.OK(t, err)
 
-	shop := tooltest.NewDatabase(t, pg.Port, "CREATE TABLE tickets (id bigserial PRIMARY KEY); CREATE TABLE discounts (id bigint PRIMARY KEY)")
+	shop := tooltest.NewDatabase(t, pg.Port,
+		"CREATE TABLE tickets (id bigserial PRIMARY KEY); CREATE TABLE discounts (id bigint PRIMARY KEY)")
 	ids := tooltest.InSeqd(t, `CREATE EXTENSION seqd_keys;
 CREATE SEQUENCE tickets;
 CREATE SEQUENCE events WITH (values = time);
@@ -83,7 +92,8 @@ CREATE SEQUENCE orders MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuf
 	ids.Exec(code[1])
 
 	here := strings.NewReplacer("pg_dump", pgserver.Program(t, "pg_dump"),
-		"host=/run/seqd port=5433 dbname=ids user=postgres", ids.DSN(), "host=pg1 dbname=shop user=postgres", shop.DSN())
+		"host=/run/seqd port=5433 dbname=ids user=postgres", ids.DSN(),
+		"host=pg1 dbname=shop user=postgres", shop.DSN())
 	tooltest.Shell(t, t.TempDir(), []string{here.Replace(code[2])})
 
 	shop.Exec("ALTER TABLE tickets ALTER id SET DEFAULT nextval('ticket_numbers')")

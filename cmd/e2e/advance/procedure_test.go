@@ -48,7 +48,13 @@ type company struct {
 }
 
 func newCompany(t *testing.T) *company {
-	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: tooltest.InPostgres(t, companyTables), us: tooltest.InPostgres(t, companyTables)}
+	c := &company{
+		t:    t,
+		dir:  t.TempDir(),
+		node: ports.AddrForTest(t),
+		eu:   tooltest.InPostgres(t, companyTables),
+		us:   tooltest.InPostgres(t, companyTables),
+	}
 	c.start("old")
 	c.ids.Exec(companySequences)
 	c.save("advance.sql", manual.Code(t, scriptsPage, scriptsSection)[0])
@@ -57,7 +63,10 @@ func newCompany(t *testing.T) *company {
 }
 
 func (c *company) start(dataDir string) {
-	c.server = seqdserver.ForTest(c.t, seqdserver.Options{DataDir: filepath.Join(c.dir, dataDir), Args: []string{"--cluster-listen", c.node}})
+	c.server = seqdserver.ForTest(c.t, seqdserver.Options{
+		DataDir: filepath.Join(c.dir, dataDir),
+		Args:    []string{"--cluster-listen", c.node},
+	})
 	c.ids = tooltest.On(c.t, c.server, "postgres")
 }
 
@@ -68,12 +77,14 @@ func (c *company) save(file, text string) {
 // run runs commands with the variables of the procedure.
 func (c *company) run(commands ...string) string {
 	c.t.Helper()
-	return tooltest.Shell(c.t, c.dir, append([]string{fmt.Sprintf("IDS='%s' EU='%s' US='%s'", c.ids.DSN(), c.eu.DSN(), c.us.DSN())}, commands...))
+	return tooltest.Shell(c.t, c.dir,
+		append([]string{fmt.Sprintf("IDS='%s' EU='%s' US='%s'", c.ids.DSN(), c.eu.DSN(), c.us.DSN())}, commands...))
 }
 
 // commandsOf returns the blocks of shell commands in a section, without those in its scripts.
 func commandsOf(t *testing.T, page, heading string) (blocks []string) {
-	for _, b := range manual.Blocks(regexp.MustCompile("(?s)```.*?```").ReplaceAllString(manual.Section(t, page, heading), "")) {
+	for _, b := range manual.Blocks(regexp.MustCompile("(?s)```.*?```").
+		ReplaceAllString(manual.Section(t, page, heading), "")) {
 		blocks = append(blocks, strings.TrimSpace(strings.Join(b.Commands, "\n")))
 	}
 	return blocks
@@ -104,7 +115,9 @@ func (c *company) wantGapless() {
 	for id, db := range c.documents {
 		var key string
 		var stored *int64
-		must.OK(c.t, db.Conn.QueryRow(c.t.Context(), "SELECT number_key, number FROM documents WHERE id = $1", fmt.Sprint(id)).Scan(&key, &stored))
+		must.OK(c.t, db.Conn.QueryRow(c.t.Context(), "SELECT number_key, number FROM documents WHERE id = $1",
+			fmt.Sprint(id)).
+			Scan(&key, &stored))
 		n := c.ids.Number("SELECT nextval('invoices', $1, $2)", key, fmt.Sprint(id))
 		numbers[key] = append(numbers[key], n)
 		if stored != nil && *stored != n {
@@ -137,7 +150,9 @@ func (c *company) rebootAndWantHeld() {
 	must.OK(c.t, c.server.Kill9())
 	c.start("data")
 
-	for _, args := range []string{"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'"} {
+	for _, args := range []string{
+		"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'",
+	} {
 		err := c.ids.TryExec("SELECT nextval(" + args + ")")
 		if err == nil || !strings.Contains(err.Error(), "is held") {
 			c.t.Errorf("nextval(%s): %v", args, err)
@@ -163,7 +178,8 @@ func TestRestoreScripts(t *testing.T) {
 			if command == "seqd restore" {
 				c.run("seqd backup backup --node " + c.node)
 			} else { // A copy of the data directory stands for a node that lags behind.
-				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
+				must.OK(t, errors.Join(c.server.Stop(),
+					os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
 				c.start("old")
 			}
 
@@ -207,13 +223,15 @@ func (c *company) follow(command string) {
 			export, _, _ = strings.Cut(block, "\n")
 		case strings.Contains(block, "advance.sql"):
 			for range 2 {
-				c.run(export, block, commandsOf(t, scriptsPage, gaplessSection)[0], commandsOf(t, scriptsPage, "After a restore")[0])
+				c.run(export, block, commandsOf(t, scriptsPage, gaplessSection)[0],
+					commandsOf(t, scriptsPage, "After a restore")[0])
 				c.rebootAndWantHeld()
 			}
 		case strings.HasPrefix(block, "seqd sync"):
 			tooltest.WantLine(t, c.run(export, block), "stay held")
 			c.rebootAndWantHeld()
-			tooltest.WantLine(t, tooltest.Sync(c.ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2, "--only", "orders_id_seq"), "held on the source")
+			tooltest.WantLine(t, tooltest.Sync(c.ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"),
+				2, "--only", "orders_id_seq"), "held on the source")
 		default:
 			c.run(export, block)
 		}
@@ -233,10 +251,12 @@ func TestGaplessRepairWithoutADatabase(t *testing.T) {
 		c.start("data")
 		repair := commandsOf(t, scriptsPage, gaplessSection)[0]
 		tooltest.WantLine(t, c.run(fmt.Sprintf("if (US=$EU; %s); then exit 1; fi", repair)), "duplicate key")
-		tooltest.WantLine(t, c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.DSN(), repair)), want)
+		tooltest.WantLine(t,
+			c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.DSN(), repair)), want)
 
 		c.us.Exec("ALTER TABLE documents ENABLE ROW LEVEL SECURITY")
-		tooltest.WantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`, repair)), "row-level security")
+		tooltest.WantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`,
+			repair)), "row-level security")
 	}
 }
 
@@ -257,7 +277,8 @@ func TestFeedAfterHold(t *testing.T) {
 	c.start("data")
 
 	for _, db := range []*tooltest.Database{c.eu, c.us} {
-		tooltest.WantLine(t, tooltest.Sync(db, c.ids, 1, "--except", "events,tickets,invoices"), "parcels_id_seq", "During a hold, use --except")
+		tooltest.WantLine(t, tooltest.Sync(db, c.ids, 1, "--except", "events,tickets,invoices"),
+			"parcels_id_seq", "During a hold, use --except")
 		tooltest.Sync(db, c.ids, 0, "--except", "events,tickets,invoices,parcels_id_seq")
 	}
 

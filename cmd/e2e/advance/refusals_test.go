@@ -29,24 +29,36 @@ func TestStrays(t *testing.T) {
 		"placeholder":      {integer, fifty + "INSERT INTO t VALUES (2147483647)", plainEntry, true},
 		"only placeholder": {integer, "INSERT INTO t VALUES (2147483647)", plainEntry, true},
 		"several strays":   {integer, fifty + "INSERT INTO t VALUES (700000000), (1400000000)", plainEntry, true},
-		"narrow column":    {"CREATE SEQUENCE s", fifty + "INSERT INTO t VALUES (2147483647); ALTER TABLE t ALTER id TYPE int", plainEntry, true},
-		"descending":       {integer + " INCREMENT -1", "INSERT INTO t VALUES (-1), (-2147483648)", plainEntry, true},
-		"time-ordered":     {"CREATE SEQUENCE s WITH (values = time)", "INSERT INTO t VALUES (9000000000000000000)", plainEntry, true},
-		"aggregate":        {integer, fifty + "INSERT INTO t VALUES (2000000000)", entryIn("none", "SELECT max(id) FROM t"), true},
-		"key":              {withKeys + integer, fifty + "INSERT INTO t VALUES (2147483647, 'x'), (7, 'y')", counterEntry, true},
-		"many strays":      {integer, fifty + "INSERT INTO t SELECT generate_series(2147483000, 2147483647)", plainEntry, true},
-		"sequence follows": {integer, fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 2000000000))", plainEntry, true},
-		"repeated IDs":     {shuffled, "INSERT INTO t SELECT 1000000 + n % 3 FROM generate_series(1, 900) n", plainEntry, true},
-		"another secret":   {shuffled, "INSERT INTO t SELECT generate_series(1000000, 1000200)", plainEntry, true},
+		"narrow column": {"CREATE SEQUENCE s",
+			fifty + "INSERT INTO t VALUES (2147483647); ALTER TABLE t ALTER id TYPE int", plainEntry, true},
+		"descending": {integer + " INCREMENT -1", "INSERT INTO t VALUES (-1), (-2147483648)", plainEntry, true},
+		"time-ordered": {"CREATE SEQUENCE s WITH (values = time)",
+			"INSERT INTO t VALUES (9000000000000000000)", plainEntry, true},
+		"aggregate": {integer, fifty + "INSERT INTO t VALUES (2000000000)",
+			entryIn("none", "SELECT max(id) FROM t"), true},
+		"key": {withKeys + integer, fifty + "INSERT INTO t VALUES (2147483647, 'x'), (7, 'y')",
+			counterEntry, true},
+		"many strays": {integer, fifty + "INSERT INTO t SELECT generate_series(2147483000, 2147483647)",
+			plainEntry, true},
+		"sequence follows": {integer,
+			fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 2000000000))",
+			plainEntry, true},
+		"repeated IDs": {shuffled, "INSERT INTO t SELECT 1000000 + n % 3 FROM generate_series(1, 900) n",
+			plainEntry, true},
+		"another secret": {shuffled, "INSERT INTO t SELECT generate_series(1000000, 1000200)", plainEntry, true},
 
-		"large jump":       {"CREATE SEQUENCE s", fifty + "INSERT INTO t VALUES (1000000000000000000)", plainEntry, false},
+		"large jump": {"CREATE SEQUENCE s", fifty + "INSERT INTO t VALUES (1000000000000000000)",
+			plainEntry, false},
 		"full range":       {"CREATE SEQUENCE s AS smallint", full, plainEntry, false},
 		"full, aggregated": {"CREATE SEQUENCE s AS smallint", full, entryIn("none", "SELECT max(id) FROM t"), false},
 		"full key":         {withKeys + "CREATE SEQUENCE s AS smallint", full, counterEntry, false},
 		"small range":      {"CREATE SEQUENCE s MAXVALUE 60", fifty, plainEntry, false},
-		"old rows gone":    {integer, fifty + "INSERT INTO t SELECT generate_series(2100000000, 2100000200)", plainEntry, false},
-		"late start":       {integer, "INSERT INTO t VALUES (1500000000), (1500000007)", plainEntry, false},
-		"sequence vouches": {integer, fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 1500000000))", plainEntry, false},
+		"old rows gone": {integer, fifty + "INSERT INTO t SELECT generate_series(2100000000, 2100000200)",
+			plainEntry, false},
+		"late start": {integer, "INSERT INTO t VALUES (1500000000), (1500000007)", plainEntry, false},
+		"sequence vouches": {integer,
+			fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 1500000000))",
+			plainEntry, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,17 +82,20 @@ func TestStrays(t *testing.T) {
 
 func TestMaxGapIsALimit(t *testing.T) {
 	t.Parallel()
-	shop := tooltest.InPostgres(t, storeTable+"INSERT INTO t SELECT generate_series(1, 50) UNION SELECT generate_series(1050, 3000)")
+	shop := tooltest.InPostgres(t,
+		storeTable+"INSERT INTO t SELECT generate_series(1, 50) UNION SELECT generate_series(1050, 3000)")
 	file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s"), shop, shop, plainEntry)
 
-	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--max-gap", "999"), "the IDs from 1050 to 3000", "exceeds --max-gap")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--max-gap", "999"),
+		"the IDs from 1050 to 3000", "exceeds --max-gap")
 	tooltest.Seqd(t, 0, "advance", file, "--max-gap", "1000")
 }
 
 func TestKeyMemory(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, storeTable+"INSERT INTO t SELECT n, 'x', md5(n::text) FROM generate_series(1, 25000) n")
+	shop := tooltest.InPostgres(t,
+		storeTable+"INSERT INTO t SELECT n, 'x', md5(n::text) FROM generate_series(1, 25000) n")
 	ids := tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--key-memory", "2MiB"}}), "postgres")
 	ids.Exec(gapless + "CREATE SEQUENCE first WITH (retain = 'forever')")
 
@@ -95,7 +110,8 @@ func TestKeyMemory(t *testing.T) {
 		t.Errorf("%d requests were loaded", n)
 	}
 
-	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--ignore-key-memory", "--dry-run"), "warning: s: ", "Raise the limit")
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--ignore-key-memory", "--dry-run"),
+		"warning: s: ", "Raise the limit")
 	tooltest.Seqd(t, 0, "advance", file, "--gaps", "keep")
 	if n := ids.Number("SELECT nextval('s', 'x', 'new')"); n != 25001 {
 		t.Errorf("the series continues at %d", n)
@@ -108,7 +124,8 @@ func TestRepairAfterARevert(t *testing.T) {
 	t.Parallel()
 
 	shop := tableWith(t, "(1, 'x', 'a'), (2, 'x', 'b'), (3, 'x', 'c'), (NULL, 'x', 'w'), (5, 'x', 'd'), (NULL, 'x', 'n1'), (NULL, 'x', 'n2')")
-	ids := tooltest.InSeqd(t, gapless+"INSERT INTO sequence_requests VALUES ('s', 'x', 'a', 1), ('s', 'x', 'n1', 2), ('s', 'x', 'n2', 3)")
+	ids := tooltest.InSeqd(t,
+		gapless+"INSERT INTO sequence_requests VALUES ('s', 'x', 'a', 1), ('s', 'x', 'n1', 2), ('s', 'x', 'n2', 3)")
 	file := advanceFile(ids, shop, shop, entryIn("gapless", "SELECT k, r, id FROM t"))
 
 	out := tooltest.Seqd(t, 2, "advance", file)

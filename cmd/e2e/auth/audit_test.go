@@ -87,16 +87,26 @@ var auditedStatements = []struct {
 	sql    string
 	events []string
 }{
-	{"CREATE ROLE joe LOGIN PASSWORD 'one'", []string{"privilege change|postgres|CREATE|role joe||name=\"joe\" superuser=false inherit=true createrole=false createdb=false login=true replication=false bypassrls=false connection_limit=-1 password=set valid_until=none"}},
-	{"ALTER ROLE joe PASSWORD 'two'", []string{"privilege change|postgres|ALTER|role joe|password=set|password=changed"}},
-	{"ALTER ROLE joe RENAME TO \"j\no\"", []string{"privilege change|postgres|ALTER|role joe|name=\"joe\"|name=\"j\\no\""}},
-	{"ALTER ROLE \"j\no\" RENAME TO joe", []string{"privilege change|postgres|ALTER|role \"j\no\"|name=\"j\\no\"|name=\"joe\""}},
+	{"CREATE ROLE joe LOGIN PASSWORD 'one'",
+		[]string{"privilege change|postgres|CREATE|role joe||name=\"joe\" superuser=false inherit=true createrole=false createdb=false login=true replication=false bypassrls=false connection_limit=-1 password=set valid_until=none"}},
+	{"ALTER ROLE joe PASSWORD 'two'",
+		[]string{"privilege change|postgres|ALTER|role joe|password=set|password=changed"}},
+	{"ALTER ROLE joe RENAME TO \"j\no\"",
+		[]string{"privilege change|postgres|ALTER|role joe|name=\"joe\"|name=\"j\\no\""}},
+	{"ALTER ROLE \"j\no\" RENAME TO joe",
+		[]string{"privilege change|postgres|ALTER|role \"j\no\"|name=\"j\\no\"|name=\"joe\""}},
 	{"CREATE SEQUENCE s", []string{`definition|postgres|CREATE|sequence public.s||name="s" schema=public owner=postgres acl=default type=bigint increment=1 minvalue=1 maxvalue=9223372036854775807 start=1 cache=1 cycle=false persistence=p owned_by=none order=strict`}},
-	{"GRANT USAGE ON SEQUENCE s TO joe", []string{"privilege change|postgres|ALTER|sequence public.s|acl=default|acl={postgres=rwU/postgres,joe=U/postgres}"}},
-	{"REVOKE ALL ON SEQUENCE s FROM joe", []string{"privilege change|postgres|ALTER|sequence public.s|acl={postgres=rwU/postgres,joe=U/postgres}|acl={postgres=rwU/postgres}"}},
-	{"GRANT pg_monitor TO joe WITH ADMIN OPTION", []string{"privilege change|postgres|CREATE|membership of joe in pg_monitor||admin=true grantor=postgres"}},
-	{"REVOKE ADMIN OPTION FOR pg_monitor FROM joe", []string{"privilege change|postgres|ALTER|membership of joe in pg_monitor|admin=true|admin=false"}},
-	{"ALTER DEFAULT PRIVILEGES FOR ROLE joe GRANT USAGE ON SEQUENCES TO PUBLIC", []string{"privilege change|postgres|CREATE|default privileges of joe on sequences||acl={=U/joe,joe=rwU/joe}"}},
+	{"GRANT USAGE ON SEQUENCE s TO joe", []string{
+		"privilege change|postgres|ALTER|sequence public.s|acl=default|acl={postgres=rwU/postgres,joe=U/postgres}",
+	}},
+	{"REVOKE ALL ON SEQUENCE s FROM joe",
+		[]string{"privilege change|postgres|ALTER|sequence public.s|acl={postgres=rwU/postgres,joe=U/postgres}|acl={postgres=rwU/postgres}"}},
+	{"GRANT pg_monitor TO joe WITH ADMIN OPTION",
+		[]string{"privilege change|postgres|CREATE|membership of joe in pg_monitor||admin=true grantor=postgres"}},
+	{"REVOKE ADMIN OPTION FOR pg_monitor FROM joe",
+		[]string{"privilege change|postgres|ALTER|membership of joe in pg_monitor|admin=true|admin=false"}},
+	{"ALTER DEFAULT PRIVILEGES FOR ROLE joe GRANT USAGE ON SEQUENCES TO PUBLIC",
+		[]string{"privilege change|postgres|CREATE|default privileges of joe on sequences||acl={=U/joe,joe=rwU/joe}"}},
 	// Statements that are rolled back or rejected log no events.
 	{"BEGIN; DROP SEQUENCE s; CREATE SEQUENCE gone; GRANT ALL ON SEQUENCE gone TO joe; ROLLBACK", nil},
 	{"BEGIN; CREATE SEQUENCE gone; SELECT 1/0", nil},
@@ -104,39 +114,56 @@ var auditedStatements = []struct {
 	{"GRANT ALL ON SEQUENCE nosuch TO joe", nil},
 	// Moving a sequence backward is an event, but moving it forward is not.
 	{"SELECT nextval('s'), setval('s', 100), setval('s', 200, false)", nil},
-	{"SELECT setval('s', 7)", []string{"sequence moved back|postgres|setval|sequence public.s|last_value=200 is_called=false|last_value=7 is_called=true"}},
+	{"SELECT setval('s', 7)",
+		[]string{"sequence moved back|postgres|setval|sequence public.s|last_value=200 is_called=false|last_value=7 is_called=true"}},
 	{"SELECT nextval('s')", nil},
-	{"SELECT setval('s', 8, false)", []string{"sequence moved back|postgres|setval|sequence public.s|last_value=8 is_called=true|last_value=8 is_called=false"}},
-	{"SELECT setval('s', 3, true) FROM generate_series(1, 2)", []string{"sequence moved back|postgres|setval|sequence public.s|last_value=8 is_called=false|last_value=3 is_called=true"}},
-	{"BEGIN; SELECT setval('s', 2, true); ROLLBACK", []string{"sequence moved back|postgres|setval|sequence public.s|last_value=3 is_called=true|last_value=2 is_called=true"}},
+	{"SELECT setval('s', 8, false)", []string{
+		"sequence moved back|postgres|setval|sequence public.s|last_value=8 is_called=true|last_value=8 is_called=false",
+	}},
+	{"SELECT setval('s', 3, true) FROM generate_series(1, 2)", []string{
+		"sequence moved back|postgres|setval|sequence public.s|last_value=8 is_called=false|last_value=3 is_called=true",
+	}},
+	{"BEGIN; SELECT setval('s', 2, true); ROLLBACK", []string{
+		"sequence moved back|postgres|setval|sequence public.s|last_value=3 is_called=true|last_value=2 is_called=true",
+	}},
 	{"SELECT nextval('s'), nextval('s')", nil},
 	{"ALTER SEQUENCE s RESTART", []string{
 		"definition|postgres|ALTER|sequence public.s|last_value=4 is_called=true|last_value=1 is_called=false",
-		"sequence moved back|postgres|ALTER|sequence public.s|last_value=4 is_called=true|last_value=1 is_called=false"}},
-	{"ALTER SEQUENCE s INCREMENT -1 MINVALUE -100", []string{"definition|postgres|ALTER|sequence public.s|increment=1 minvalue=1|increment=-1 minvalue=-100"}},
+		"sequence moved back|postgres|ALTER|sequence public.s|last_value=4 is_called=true|last_value=1 is_called=false",
+	}},
+	{"ALTER SEQUENCE s INCREMENT -1 MINVALUE -100",
+		[]string{"definition|postgres|ALTER|sequence public.s|increment=1 minvalue=1|increment=-1 minvalue=-100"}},
 	{"SELECT nextval('s'), nextval('s'), setval('s', -50)", nil},
-	{"SELECT setval('s', -49)", []string{"sequence moved back|postgres|setval|sequence public.s|last_value=-50 is_called=true|last_value=-49 is_called=true"}},
+	{"SELECT setval('s', -49)",
+		[]string{"sequence moved back|postgres|setval|sequence public.s|last_value=-50 is_called=true|last_value=-49 is_called=true"}},
 	{"CREATE TABLE t (id serial); SELECT nextval('t_id_seq'), nextval('t_id_seq')", []string{
 		`definition|postgres|CREATE|table public.t||name="t" schema=public owner=postgres acl=default columns="id" constraints="" persistence=p`,
 		`definition|postgres|CREATE|sequence public.t_id_seq||name="t_id_seq" schema=public owner=postgres acl=default type=integer increment=1 minvalue=1 maxvalue=2147483647 start=1 cache=1 cycle=false persistence=p owned_by=public.t.id order=strict`}},
 	{"TRUNCATE t RESTART IDENTITY", []string{
 		"definition|postgres|ALTER|sequence public.t_id_seq|last_value=2 is_called=true|last_value=1 is_called=false",
 		"sequence moved back|postgres|ALTER|sequence public.t_id_seq|last_value=2 is_called=true|last_value=1 is_called=false"}},
-	{"GRANT SELECT (id) ON t TO joe", []string{"privilege change|postgres|ALTER|table public.t||acl(id)={joe=r/postgres}"}},
+	{"GRANT SELECT (id) ON t TO joe",
+		[]string{"privilege change|postgres|ALTER|table public.t||acl(id)={joe=r/postgres}"}},
 	// An event names the role that was current when the change was made.
-	{"GRANT CREATE ON SCHEMA public TO joe", []string{"privilege change|postgres|ALTER|schema public|acl={pg_database_owner=UC/pg_database_owner,=U/pg_database_owner}|acl={pg_database_owner=UC/pg_database_owner,=U/pg_database_owner,joe=C/pg_database_owner}"}},
+	{"GRANT CREATE ON SCHEMA public TO joe",
+		[]string{"privilege change|postgres|ALTER|schema public|acl={pg_database_owner=UC/pg_database_owner,=U/pg_database_owner}|acl={pg_database_owner=UC/pg_database_owner,=U/pg_database_owner,joe=C/pg_database_owner}"}},
 	{"SET ROLE joe; CREATE SCHEMA AUTHORIZATION joe", nil},
 	{"SET ROLE joe", nil},
-	{"CREATE SEQUENCE mine", []string{`definition|joe|CREATE|sequence public.mine||name="mine" schema=public owner=joe acl={=U/joe,joe=rwU/joe} type=bigint increment=1 minvalue=1 maxvalue=9223372036854775807 start=1 cache=1 cycle=false persistence=p owned_by=none order=strict`}},
+	{"CREATE SEQUENCE mine",
+		[]string{`definition|joe|CREATE|sequence public.mine||name="mine" schema=public owner=joe acl={=U/joe,joe=rwU/joe} type=bigint increment=1 minvalue=1 maxvalue=9223372036854775807 start=1 cache=1 cycle=false persistence=p owned_by=none order=strict`}},
 	{"RESET ROLE", nil},
 	{"BEGIN; SET LOCAL ROLE joe; DROP SEQUENCE mine; RESET ROLE; COMMENT ON SEQUENCE s IS 'x\ny'; COMMIT", []string{
 		`definition|joe,postgres|DROP|sequence public.mine|name="mine" schema=public owner=joe acl={=U/joe,joe=rwU/joe} type=bigint increment=1 minvalue=1 maxvalue=9223372036854775807 start=1 cache=1 cycle=false persistence=p owned_by=none order=strict|`,
 		`definition|joe,postgres|CREATE|comment on sequence public.s||text="x\ny"`}},
-	{"ALTER SEQUENCE s OWNER TO joe", []string{"privilege change|postgres|ALTER|sequence public.s|owner=postgres acl={postgres=rwU/postgres}|owner=joe acl={joe=rwU/joe}"}},
+	{"ALTER SEQUENCE s OWNER TO joe",
+		[]string{"privilege change|postgres|ALTER|sequence public.s|owner=postgres acl={postgres=rwU/postgres}|owner=joe acl={joe=rwU/joe}"}},
 	{"CREATE DATABASE d", []string{`definition|postgres|CREATE|database d||name="d" owner=postgres acl=default allow_connections=true connection_limit=-1 is_template=false`}},
-	{"GRANT CREATE ON DATABASE d TO joe", []string{"privilege change|postgres|ALTER|database d|acl=default|acl={=Tc/postgres,postgres=CTc/postgres,joe=C/postgres}"}},
+	{"GRANT CREATE ON DATABASE d TO joe", []string{
+		"privilege change|postgres|ALTER|database d|acl=default|acl={=Tc/postgres,postgres=CTc/postgres,joe=C/postgres}",
+	}},
 	{"DROP DATABASE d", []string{`definition|postgres|DROP|database d|name="d" owner=postgres acl={=Tc/postgres,postgres=CTc/postgres,joe=C/postgres} allow_connections=true connection_limit=-1 is_template=false|`}},
-	{"ALTER ROLE joe SET search_path = a, b", []string{`definition|postgres|CREATE|settings of role joe||search_path="a, b"`}},
+	{"ALTER ROLE joe SET search_path = a, b",
+		[]string{`definition|postgres|CREATE|settings of role joe||search_path="a, b"`}},
 	{"CREATE TEMP SEQUENCE tmp; SELECT setval('tmp', 5); SELECT setval('tmp', 1)", nil},
 }
 
@@ -156,7 +183,8 @@ func TestAudit(t *testing.T) {
 		lines := settled(t, s)
 		for _, l := range lines[seen:] {
 			got = append(got, strings.Join([]string{l.Event, l.Role, l.Action, l.Object, l.Old, l.New}, "|"))
-			if l.SessionRole != "postgres" || l.Login != "postgres" || l.Database != "postgres" || l.Address != "127.0.0.1" || l.PID != int(conn.PgConn().PID()) {
+			if l.SessionRole != "postgres" || l.Login != "postgres" || l.Database != "postgres" ||
+				l.Address != "127.0.0.1" || l.PID != int(conn.PgConn().PID()) {
 				t.Errorf("%s: the event is attributed to the wrong session: %+v", st.sql, l)
 			}
 		}
@@ -175,9 +203,15 @@ func TestAuditOfSessions(t *testing.T) {
 
 	s := startLogged(t)
 	admin := sqltest.Connect(t, s.DSN())
-	for _, sql := range []string{"CREATE ROLE joe LOGIN", "CREATE ROLE ann", "CREATE ROLE \"full\" LOGIN CONNECTION LIMIT 0",
-		"CREATE DATABASE shut ALLOW_CONNECTIONS false", "CREATE DATABASE \"full\" CONNECTION LIMIT 0",
-		"REVOKE CONNECT ON DATABASE template1 FROM PUBLIC", "SET SESSION AUTHORIZATION joe"} {
+	for _, sql := range []string{
+		"CREATE ROLE joe LOGIN",
+		"CREATE ROLE ann",
+		"CREATE ROLE \"full\" LOGIN CONNECTION LIMIT 0",
+		"CREATE DATABASE shut ALLOW_CONNECTIONS false",
+		"CREATE DATABASE \"full\" CONNECTION LIMIT 0",
+		"REVOKE CONNECT ON DATABASE template1 FROM PUBLIC",
+		"SET SESSION AUTHORIZATION joe",
+	} {
 		if err := admin.TryExec(sql); err != nil {
 			t.Fatal(sql, err)
 		}
@@ -187,7 +221,8 @@ func TestAuditOfSessions(t *testing.T) {
 	admin.Exec("CREATE TEMP SEQUENCE x; RESET SESSION AUTHORIZATION; SET SESSION AUTHORIZATION joe; ALTER ROLE joe PASSWORD 'x'")
 
 	lines := settled(t, s)[before:]
-	if len(lines) != 1 || lines[0].String() != "privilege change|joe|joe|postgres|ALTER|role joe|password=none|password=set" {
+	if len(lines) != 1 ||
+		lines[0].String() != "privilege change|joe|joe|postgres|ALTER|role joe|password=none|password=set" {
 		t.Errorf("got the audit events %v, want one for joe's password change", lines)
 	}
 
@@ -212,7 +247,8 @@ func TestAuditOfSessions(t *testing.T) {
 		}
 
 		lines := settled(t, s)[before:]
-		if len(lines) != 1 || lines[0].Event != "login refused" || lines[0].Error != refused.want || lines[0].Level != "WARN" ||
+		if len(lines) != 1 || lines[0].Event != "login refused" || lines[0].Error != refused.want ||
+			lines[0].Level != "WARN" ||
 			lines[0].Role != refused.user || lines[0].Database != refused.database || lines[0].Address != "127.0.0.1" {
 			t.Errorf("got the audit events %+v, want one refused login with %q", lines, refused.want)
 		}
@@ -236,15 +272,25 @@ func TestPasswordsStaySecret(t *testing.T) {
 	const secret = "hunter2-very-secret"
 	var said []string
 	for _, sql := range []string{
-		"CREATE ROLE joe LOGIN PASSWORD 'SECRET'", "ALTER ROLE joe PASSWORD 'SECRET'", "ALTER ROLE joe ENCRYPTED PASSWORD E'SECRET'",
-		"CREATE USER ann PASSWORD 'SECRET' IN ROLE joe", "ALTER ROLE nosuch PASSWORD 'SECRET'", "ALTER ROLE joe PASSWORD 'SECRET' VALID UNTIL 'no time'",
-		"ALTER ROLE joe PASSWORD 'SECRET' PASSWORD 'SECRET'", "ALTER ROLE joe PASSWORD 'SECRET' SUPERUSER NOSUPERUSER",
-		"BEGIN; ALTER ROLE joe PASSWORD 'SECRET'; SELECT 1/0", "ROLLBACK",
+		"CREATE ROLE joe LOGIN PASSWORD 'SECRET'",
+		"ALTER ROLE joe PASSWORD 'SECRET'",
+		"ALTER ROLE joe ENCRYPTED PASSWORD E'SECRET'",
+		"CREATE USER ann PASSWORD 'SECRET' IN ROLE joe",
+		"ALTER ROLE nosuch PASSWORD 'SECRET'",
+		"ALTER ROLE joe PASSWORD 'SECRET' VALID UNTIL 'no time'",
+		"ALTER ROLE joe PASSWORD 'SECRET' PASSWORD 'SECRET'",
+		"ALTER ROLE joe PASSWORD 'SECRET' SUPERUSER NOSUPERUSER",
+		"BEGIN; ALTER ROLE joe PASSWORD 'SECRET'; SELECT 1/0",
+		"ROLLBACK",
 		"alter /* a comment */ role joe\npassword 'SECRET'; SELECT 1",
 	} {
 		err := conn.TryExec(strings.ReplaceAll(sql, "SECRET", secret))
 		said = append(said, fmt.Sprintf("%+v", err))
-		for _, seen := range []string{"SELECT query FROM pg_stat_activity", "SELECT rolpassword FROM pg_authid", "SELECT statement FROM pg_prepared_statements"} {
+		for _, seen := range []string{
+			"SELECT query FROM pg_stat_activity",
+			"SELECT rolpassword FROM pg_authid",
+			"SELECT statement FROM pg_prepared_statements",
+		} {
 			said = append(said, sqltest.Run(t, s.DSN(), seen).Values()...)
 		}
 	}

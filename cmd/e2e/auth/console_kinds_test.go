@@ -75,9 +75,11 @@ func TestConsoleShowsKinds(t *testing.T) {
 
 	s := startConsole(t, "")
 	const label = "SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled secret=" + shuffleSecret + "'"
-	sqltest.Run(t, s.DSN(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE users; CREATE SEQUENCE events; CREATE SEQUENCE orders;
+	sqltest.Run(t, s.DSN(),
+		`CREATE EXTENSION seqd_keys; CREATE SEQUENCE users; CREATE SEQUENCE events; CREATE SEQUENCE orders;
 		CREATE SEQUENCE "<i>"; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';`+label)
-	sqltest.Run(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
+	sqltest.Run(t, s.DSN(),
+		`SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
 		setval('events', seqd.value_at('events', now() + interval '210 minutes')), nextval('events')`)
 
 	// A restore also advances the position that nextval uses without a key.

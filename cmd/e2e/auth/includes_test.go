@@ -51,7 +51,10 @@ func TestPatternsAndIncludes(t *testing.T) {
 	})
 
 	t.Run("PostgreSQL 18", func(t *testing.T) {
-		s := pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t), Settings: map[string]string{"hba_file": rules}})
+		s := pgserver.ForTest(t, pgserver.Options{
+			Bin:      pgserver.Require18(t),
+			Settings: map[string]string{"hba_file": rules},
+		})
 		checkLogins(t, s.Port)
 	})
 }

@@ -61,7 +61,8 @@ func TestSeedPermissionDenied(t *testing.T) {
 		psql := func(script string) string {
 			file := filepath.Join(t.TempDir(), "script.sql")
 			must.OK(t, os.WriteFile(file, []byte(script), 0o600))
-			cmd := exec.Command(pgserver.Program(t, "psql"), "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
+			cmd := exec.Command(pgserver.Program(t, "psql"), "-X", "-a", "-w", "-h", host,
+				"-p", port, "-U", "postgres", "-f", file)
 			cmd.Env = clientEnv()
 
 			out, err := cmd.CombinedOutput()
@@ -96,8 +97,14 @@ func TestSeedPermissionDenied(t *testing.T) {
 		t.Errorf("seqd:\n%s\nPostgreSQL:\n%s", said[1], said[0])
 	}
 
-	for _, shown := range []string{"=Tc/Stephen", "sdc=CTc/Stephen", "Stephen=arwdDxt/Stephen", "sdc=arwdDxt/Stephen", "sdc=rwU/Stephen",
-		`You are now connected to database "sdc" as user "postgres".`} {
+	for _, shown := range []string{
+		"=Tc/Stephen",
+		"sdc=CTc/Stephen",
+		"Stephen=arwdDxt/Stephen",
+		"sdc=arwdDxt/Stephen",
+		"sdc=rwU/Stephen",
+		`You are now connected to database "sdc" as user "postgres".`,
+	} {
 		if !strings.Contains(said[1], shown) {
 			t.Errorf("seqd's output does not contain %s", shown)
 		}

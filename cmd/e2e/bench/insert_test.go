@@ -33,14 +33,17 @@ func TestInserts(t *testing.T) {
 
 	t.Run("reports failed inserts", func(t *testing.T) {
 		small := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "256KiB"}})
-		c := newCommand(t, small.DSN(), "--workload", "insert", "--cache", "1", "--clients", "1", "--batch", "10000", "--session", "long", "--rounds", "1", "--duration", "50ms")
-		if c.code(t) != 1 || !strings.Contains(c.errOut.String(), "raise --table-memory") || schemas(t, small.DSN()) != "0" {
+		c := newCommand(t, small.DSN(), "--workload", "insert", "--cache", "1", "--clients", "1",
+			"--batch", "10000", "--session", "long", "--rounds", "1", "--duration", "50ms")
+		if c.code(t) != 1 || !strings.Contains(c.errOut.String(), "raise --table-memory") ||
+			schemas(t, small.DSN()) != "0" {
 			t.Errorf("want an error about the memory, and no schema:\n%s", &c.errOut)
 		}
 	})
 
 	t.Run("spares subscribers", func(t *testing.T) {
-		args := []string{dsns[0], "--cache", "1", "--clients", "1", "--session", "long", "--rounds", "1", "--duration", "10ms", "--workload"}
+		args := []string{dsns[0], "--cache", "1", "--clients", "1", "--session", "long",
+			"--rounds", "1", "--duration", "10ms", "--workload"}
 		sqltest.Run(t, dsns[0], "CREATE PUBLICATION nothing")
 		if c := newCommand(t, append(args, "insert")...); c.code(t) != 0 {
 			t.Errorf("a publication of other tables stops the benchmark:\n%s", &c.errOut)
@@ -59,7 +62,8 @@ func TestInserts(t *testing.T) {
 
 func testMeasuresInserts(t *testing.T, dsns []string) {
 	file := filepath.Join(t.TempDir(), "run.json")
-	c := newCommand(t, "own", dsns[0], dsns[1], "--workload", "insert", "--kill", "--cache", "7", "--clients", "2", "--protocol", "simple,pipelined", "--depth", "3",
+	c := newCommand(t, "own", dsns[0], dsns[1], "--workload", "insert", "--kill", "--cache", "7",
+		"--clients", "2", "--protocol", "simple,pipelined", "--depth", "3",
 		"--batch", "1,4", "--session", "discard:20", "--rounds", "1", "--duration", "30ms", "--json", file)
 	if code := c.code(t); code != 0 || !strings.Contains(c.out.String(), "Fixed parameters: inserts") {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
@@ -90,7 +94,8 @@ func testMeasuresInserts(t *testing.T, dsns []string) {
 
 // testInterruptedInserts watches the table while the benchmark inserts several times as many rows as it may keep.
 func testInterruptedInserts(t *testing.T, dsn string) {
-	c := newCommand(t, dsn, "--workload", "insert", "--cache", "1", "--clients", "2", "--batch", "2000", "--session", "long", "--rounds", "1", "--duration", "1h")
+	c := newCommand(t, dsn, "--workload", "insert", "--cache", "1", "--clients", "2", "--batch", "2000",
+		"--session", "long", "--rounds", "1", "--duration", "1h")
 	must.OK(t, c.Start())
 	table := ""
 	for deadline, last := time.Now().Add(2*time.Minute), 0; last < 4*grid.RowsMax; time.Sleep(10 * time.Millisecond) {
@@ -102,7 +107,8 @@ func testInterruptedInserts(t *testing.T, dsn string) {
 			continue
 		}
 
-		count, highest, _ := strings.Cut(sqltest.Run(t, dsn, "SELECT count(*) || ' ' || coalesce(max(id), 0) FROM "+table).First(), " ")
+		count, highest, _ := strings.Cut(
+			sqltest.Run(t, dsn, "SELECT count(*) || ' ' || coalesce(max(id), 0) FROM "+table).First(), " ")
 		if rows, err := strconv.Atoi(count); err != nil || rows >= 2*grid.RowsMax {
 			t.Fatalf("the table has %s rows", count)
 		}

@@ -25,12 +25,15 @@ func TestBehindPooler(t *testing.T) {
 		{"statement", 2, nil},
 		{"session", 5, nil},
 	} {
-		dsn := fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", bouncer.ForTest(t, pg.Port, pool.mode, pool.size, pool.settings...).Port)
+		dsn := fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable",
+			bouncer.ForTest(t, pg.Port, pool.mode, pool.size, pool.settings...).Port)
 		for _, protocol := range []string{"simple,extended", "prepared", "pipelined"} {
-			c := newCommand(t, "--rounds=3", "--duration=10ms", "--clients=2", "--cache=1,100000", "--session=long,discard:5", "--protocol="+protocol, dsn)
+			c := newCommand(t, "--rounds=3", "--duration=10ms", "--clients=2", "--cache=1,100000",
+				"--session=long,discard:5", "--protocol="+protocol, dsn)
 			code := c.code(t)
 			rejected := pool.mode != "session" && protocol != "simple,extended"
-			if (code != 0) != rejected || strings.Contains(c.errOut.String(), "pass --protocol extended") != rejected || (c.out.Len() == 0) != rejected {
+			if (code != 0) != rejected || strings.Contains(c.errOut.String(), "pass --protocol extended") != rejected ||
+				(c.out.Len() == 0) != rejected {
 				t.Errorf("%v, %s: exit code %d\n%s%s", pool, protocol, code, &c.errOut, &c.out)
 			}
 

@@ -24,7 +24,8 @@ func TestRolesOfTargets(t *testing.T) {
 	follower := cluster.Nodes[(leader+1)%len(cluster.Nodes)]
 	file := filepath.Join(t.TempDir(), "run.json")
 
-	c := newCommand(t, cluster.Nodes[leader].DSN(), follower.DSN(), alone.DSN(), "--cache", "1", "--clients", "1", "--session", "long",
+	c := newCommand(t, cluster.Nodes[leader].DSN(), follower.DSN(), alone.DSN(),
+		"--cache", "1", "--clients", "1", "--session", "long",
 		"--duration", "10ms", "--rounds", "1", "--json", file)
 	if code := c.code(t); code != 0 {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
@@ -33,7 +34,11 @@ func TestRolesOfTargets(t *testing.T) {
 	again := newCommand(t, "--show", file)
 	again.code(t)
 
-	for _, want := range []string{"seqd leader at " + cluster.Nodes[leader].Addr(), "seqd follower at " + follower.Addr(), "seqd at " + alone.Addr()} {
+	for _, want := range []string{
+		"seqd leader at " + cluster.Nodes[leader].Addr(),
+		"seqd follower at " + follower.Addr(),
+		"seqd at " + alone.Addr(),
+	} {
 		if !strings.Contains(again.out.String(), "\n"+want+": ") {
 			t.Errorf("want %q in:\n%s%s", want, &again.out, &again.errOut)
 		}
@@ -47,9 +52,11 @@ func TestBenchRecommends(t *testing.T) {
 
 	seqd := seqdserver.ForTest(t, seqdserver.Options{})
 	file := filepath.Join(t.TempDir(), "run.json")
-	c := newCommand(t, "mine="+seqd.DSN(), "--cache", "1,10", "--clients", "2", "--session", "long", "--duration", "10ms", "--time-limit", "2s", "--json", file)
+	c := newCommand(t, "mine="+seqd.DSN(), "--cache", "1,10", "--clients", "2", "--session", "long",
+		"--duration", "10ms", "--time-limit", "2s", "--json", file)
 	code := c.code(t)
-	if code != 0 || !regexp.MustCompile(`\nmine: (Use (at least )?CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {
+	if code != 0 ||
+		!regexp.MustCompile(`\nmine: (Use (at least )?CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
 	}
 

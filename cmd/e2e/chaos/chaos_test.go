@@ -66,7 +66,9 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 		case f.disk && b.noDisks != nil:
 			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noDisks) })
 		case f.clockLag > 0 && !b.hasClocks():
-			t.Run(f.name, func(t *testing.T) { testskip.OnRequest(t, false, "make chaos, which builds seqd with -tags chaos") })
+			t.Run(f.name, func(t *testing.T) {
+				testskip.OnRequest(t, false, "make chaos, which builds seqd with -tags chaos")
+			})
 		default:
 			usable = append(usable, f)
 		}
@@ -159,7 +161,14 @@ func TestChaos(t *testing.T) {
 	rounds := 0
 	for f := range schedule(o, available(t, bed, o.faults)) {
 		rounds++
-		r := &round{bed: bed, seed: o.seed, number: rounds, fault: f, pace: o.pace, rand: rand.New(rand.NewPCG(o.seed, uint64(rounds)))}
+		r := &round{
+			bed:    bed,
+			seed:   o.seed,
+			number: rounds,
+			fault:  f,
+			pace:   o.pace,
+			rand:   rand.New(rand.NewPCG(o.seed, uint64(rounds))),
+		}
 		healthy := runRound(t, r, p)
 
 		if interrupted.Err() != nil {

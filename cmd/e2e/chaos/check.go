@@ -56,7 +56,12 @@ func checkEffects(h history) (found []finding) {
 		case len(done) > 0 && len(missing) > 0:
 			found = append(found, finding{checkerAtomicity, "part of a transaction took effect", detail, []*op{o}})
 		case len(done) > 0 && o.outcome == failed:
-			found = append(found, finding{checkerOutcome, "a failed transaction took effect: " + lastCode(o), detail, []*op{o}})
+			found = append(found, finding{
+				checkerOutcome,
+				"a failed transaction took effect: " + lastCode(o),
+				detail,
+				[]*op{o},
+			})
 		case len(missing) > 0 && o.outcome == committed:
 			found = append(found, finding{checkerOutcome, "a committed transaction had no effect", detail, []*op{o}})
 		}
@@ -115,7 +120,8 @@ func checkExclusion(h history) (found []finding) {
 	for _, o := range holders {
 		p := latest[o.hold.lock]
 		if p != nil && o.hold.from < p.hold.to {
-			detail := fmt.Sprintf("%s was held from %v to %v, and from %v to %v", o.hold.lock, p.hold.from, p.hold.to, o.hold.from, o.hold.to)
+			detail := fmt.Sprintf("%s was held from %v to %v, and from %v to %v",
+				o.hold.lock, p.hold.from, p.hold.to, o.hold.from, o.hold.to)
 			found = append(found, finding{checkerExclusion, "two holders: " + o.workload, detail, []*op{p, o}})
 		}
 		if p == nil || o.hold.to > p.hold.to {
@@ -160,14 +166,31 @@ func checkVersions(h history) (found []finding) {
 		v := *o.read
 		w := writer[*o.read]
 		detail := fmt.Sprintf("op %d used version %d of %s", o.id, v.id, v.register)
-		newer := slices.IndexFunc(acknowledged[v.register], func(n *op) bool { return n.start > inForce[v] && n.end < o.start })
+		newer := slices.IndexFunc(acknowledged[v.register], func(n *op) bool {
+			return n.start > inForce[v] && n.end < o.start
+		})
 		switch {
 		case w == nil && v.id != 0:
-			found = append(found, finding{checkerVisibility, "a definition that no client wrote: " + v.register, detail, []*op{o}})
+			found = append(found, finding{
+				checkerVisibility,
+				"a definition that no client wrote: " + v.register,
+				detail,
+				[]*op{o},
+			})
 		case w != nil && w.outcome == failed:
-			found = append(found, finding{checkerOutcome, "a failed change took effect: " + v.register, detail, []*op{w, o}})
+			found = append(found, finding{
+				checkerOutcome,
+				"a failed change took effect: " + v.register,
+				detail,
+				[]*op{w, o},
+			})
 		case newer >= 0:
-			found = append(found, finding{checkerVisibility, "old definition: " + v.register, detail, []*op{acknowledged[v.register][newer], o}})
+			found = append(found, finding{
+				checkerVisibility,
+				"old definition: " + v.register,
+				detail,
+				[]*op{acknowledged[v.register][newer], o},
+			})
 		}
 	}
 
@@ -198,11 +221,20 @@ type callsBySource map[string][]seqhistory.Call
 
 func (calls callsBySource) add(o *op, what seqhistory.Op, values []value) {
 	for _, v := range values {
-		calls[v.source] = append(calls[v.source], seqhistory.Call{Op: what, First: v.n, Last: v.n, Begin: o.start, End: o.end, Source: o})
+		calls[v.source] = append(calls[v.source], seqhistory.Call{
+			Op:     what,
+			First:  v.n,
+			Last:   v.n,
+			Begin:  o.start,
+			End:    o.end,
+			Source: o,
+		})
 	}
 }
 
-func (calls callsBySource) check(checker string, check func(seqhistory.Sequence, []seqhistory.Call) seqhistory.Violations) []finding {
+func (calls callsBySource) check(
+	checker string, check func(seqhistory.Sequence, []seqhistory.Call) seqhistory.Violations,
+) []finding {
 	var found []finding
 	for _, source := range slices.Sorted(maps.Keys(calls)) {
 		for _, v := range check(seqhistory.Sequence{Name: source, Increment: 1}, calls[source]) {
@@ -241,7 +273,8 @@ var transient = []string{
 // tolerates reports whether the error of a step is one that o expects from concurrent activity. If a sequence may be
 // dropped, that includes the internal error that PostgreSQL reports if nextval has already looked up its name.
 func (o *op) tolerates(s step) bool {
-	sequenceVanished := strings.Contains(s.sql, "nextval(") && strings.Contains(s.result, "could not open relation with OID")
+	sequenceVanished := strings.Contains(s.sql, "nextval(") &&
+		strings.Contains(s.result, "could not open relation with OID")
 	return s.code == o.tolerated || (o.tolerated == undefinedTable && sequenceVanished)
 }
 
@@ -250,7 +283,12 @@ func (o *op) tolerates(s step) bool {
 func checkErrors(h history) (found []finding) {
 	for _, o := range h.ops {
 		if o.mustFail != "" && o.outcome == committed {
-			found = append(found, finding{checkerVisibility, "missing error: " + o.workload, "expected " + o.mustFail, []*op{o}})
+			found = append(found, finding{
+				checkerVisibility,
+				"missing error: " + o.workload,
+				"expected " + o.mustFail,
+				[]*op{o},
+			})
 		}
 
 		for _, s := range o.steps {

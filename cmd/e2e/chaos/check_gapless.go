@@ -28,7 +28,8 @@ func checkGapless(h history) (found []finding) {
 		}
 
 		if !gapless {
-			detail := fmt.Sprintf("the counter of tenant %d is %d, and its invoices have the numbers %v", tenant, last[tenant], got)
+			detail := fmt.Sprintf("the counter of tenant %d is %d, and its invoices have the numbers %v",
+				tenant, last[tenant], got)
 			found = append(found, finding{checkerGapless, "a gap or a duplicate in the invoice numbers", detail, nil})
 		}
 	}

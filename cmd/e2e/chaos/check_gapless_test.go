@@ -18,7 +18,8 @@ func TestCheckGapless(t *testing.T) {
 		"duplicate":           {3, []int{1, 1, 3}, checkerGapless},
 		"lost counter update": {1, []int{1, 2}, checkerGapless},
 	} {
-		markers := set(fmt.Sprintf(lastMarker, c.last, 1), fmt.Sprintf(lastMarker, 1, 2), fmt.Sprintf(numberMarker, 1, 2, 99))
+		markers := set(fmt.Sprintf(lastMarker, c.last, 1), fmt.Sprintf(lastMarker, 1, 2),
+			fmt.Sprintf(numberMarker, 1, 2, 99))
 		for id, n := range c.numbers {
 			markers[fmt.Sprintf(numberMarker, n, 1, id)] = true
 		}

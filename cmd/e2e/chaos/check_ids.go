@@ -58,9 +58,19 @@ func checkShuffled(h history) (found []finding) {
 			position, known := h.positions[v.n]
 			detail := fmt.Sprintf("the value %d has the position %d", v.n, position)
 			if !inShuffledRange(v) {
-				found = append(found, finding{checkerShuffle, "value out of range: " + v.source, fmt.Sprint(v.n), []*op{o}})
+				found = append(found, finding{
+					checkerShuffle,
+					"value out of range: " + v.source,
+					fmt.Sprint(v.n),
+					[]*op{o},
+				})
 			} else if h.positions != nil && (!known || position%shuffledRange >= maxPositions) {
-				found = append(found, finding{checkerShuffle, "value of an unused position: " + v.source, detail, []*op{o}})
+				found = append(found, finding{
+					checkerShuffle,
+					"value of an unused position: " + v.source,
+					detail,
+					[]*op{o},
+				})
 			}
 		}
 	}
@@ -99,7 +109,12 @@ func checkKeys(h history) (found []finding) {
 				c.Source = o
 			case c.First != a.n:
 				detail := fmt.Sprintf("request %s of %s returned %d and %d", a.request, a.key, c.First, a.n)
-				found = append(found, finding{checkerRequests, "a request returned two values", detail, []*op{c.Source.(*op), o}})
+				found = append(found, finding{
+					checkerRequests,
+					"a request returned two values",
+					detail,
+					[]*op{c.Source.(*op), o},
+				})
 			}
 		}
 	}
@@ -116,7 +131,12 @@ func checkKeys(h history) (found []finding) {
 	for _, key := range slices.Sorted(maps.Keys(counters)) {
 		calls := counters[key]
 		if h.markers != nil {
-			calls = append(calls, seqhistory.Call{Op: seqhistory.Read, First: final[key], Begin: math.MaxInt64, End: math.MaxInt64})
+			calls = append(calls, seqhistory.Call{
+				Op:    seqhistory.Read,
+				First: final[key],
+				Begin: math.MaxInt64,
+				End:   math.MaxInt64,
+			})
 		}
 		if all := seqhistory.CheckCounter(key, calls); len(all) > 0 { // The first violation usually causes the others.
 			found = append(found, findingOf(checkerKeys, strings.TrimRight(key, "0123456789_"), all[0]))

@@ -19,7 +19,8 @@ func TestCheckOrder(t *testing.T) {
 		"another sequence":       {21, value{"t", 4}, ""},
 	} {
 		lowerFloor := &op{start: 11, end: 20, floors: []value{{"s", 1}}}
-		expectCheckers(t, name, history{ops: []*op{{start: c.start, end: 30, above: []value{c.v}}, first, lowerFloor}}, c.want)
+		expectCheckers(t, name,
+			history{ops: []*op{{start: c.start, end: 30, above: []value{c.v}}, first, lowerFloor}}, c.want)
 	}
 }
 
@@ -73,29 +74,48 @@ func TestCheckKeys(t *testing.T) {
 		final int64
 		want  string
 	}{
-		"consecutive":                 {[]*op{one, call(20, committed, "", 2)}, 2, ""},
-		"concurrent":                  {[]*op{call(0, committed, "", 2), call(5, committed, "", 1)}, 2, ""},
-		"out of order":                {[]*op{call(0, committed, "", 2), call(20, committed, "", 1)}, 2, checkerKeys},
-		"duplicate":                   {[]*op{one, call(5, committed, "", 1)}, 2, checkerKeys},
-		"no value":                    {[]*op{call(0, committed, "", 0)}, 1, checkerKeys},
-		"gap of an unanswered call":   {[]*op{one, lost, call(40, committed, "", 3)}, 3, ""},
-		"gap of a failed call":        {[]*op{one, call(20, failed, "", 0), call(40, committed, "", 3)}, 3, checkerKeys},
-		"gap before the lost call":    {[]*op{call(0, committed, "", 2), lost}, 2, checkerKeys},
-		"gap of two for one call":     {[]*op{one, lost, call(40, committed, "", 4)}, 4, checkerKeys},
-		"last call unanswered":        {[]*op{one, lost}, 2, ""},
-		"last call failed":            {[]*op{one, call(20, failed, "", 0)}, 2, checkerKeys},
-		"allocation forgotten":        {[]*op{one}, 0, checkerKeys},
-		"request repeated":            {[]*op{call(0, committed, "a", 1), call(20, committed, "b", 2), call(40, committed, "a", 1)}, 2, ""},
-		"request answered late":       {[]*op{call(0, unknown, "a", 0), call(20, committed, "b", 2), call(40, committed, "a", 1)}, 2, ""},
-		"failed request took effect":  {[]*op{call(0, failed, "a", 0), call(20, committed, "b", 2), call(40, committed, "a", 1)}, 2, checkerKeys},
-		"request with two values":     {[]*op{call(0, committed, "a", 1), call(20, committed, "a", 2)}, 1, checkerRequests},
+		"consecutive":               {[]*op{one, call(20, committed, "", 2)}, 2, ""},
+		"concurrent":                {[]*op{call(0, committed, "", 2), call(5, committed, "", 1)}, 2, ""},
+		"out of order":              {[]*op{call(0, committed, "", 2), call(20, committed, "", 1)}, 2, checkerKeys},
+		"duplicate":                 {[]*op{one, call(5, committed, "", 1)}, 2, checkerKeys},
+		"no value":                  {[]*op{call(0, committed, "", 0)}, 1, checkerKeys},
+		"gap of an unanswered call": {[]*op{one, lost, call(40, committed, "", 3)}, 3, ""},
+		"gap of a failed call": {[]*op{one, call(20, failed, "", 0), call(40, committed, "", 3)},
+			3, checkerKeys},
+		"gap before the lost call": {[]*op{call(0, committed, "", 2), lost}, 2, checkerKeys},
+		"gap of two for one call":  {[]*op{one, lost, call(40, committed, "", 4)}, 4, checkerKeys},
+		"last call unanswered":     {[]*op{one, lost}, 2, ""},
+		"last call failed":         {[]*op{one, call(20, failed, "", 0)}, 2, checkerKeys},
+		"allocation forgotten":     {[]*op{one}, 0, checkerKeys},
+		"request repeated": {[]*op{
+			call(0, committed, "a", 1),
+			call(20, committed, "b", 2),
+			call(40, committed, "a", 1),
+		}, 2, ""},
+		"request answered late": {[]*op{
+			call(0, unknown, "a", 0),
+			call(20, committed, "b", 2),
+			call(40, committed, "a", 1),
+		}, 2, ""},
+		"failed request took effect": {[]*op{
+			call(0, failed, "a", 0),
+			call(20, committed, "b", 2),
+			call(40, committed, "a", 1),
+		},
+			2, checkerKeys},
+		"request with two values": {[]*op{call(0, committed, "a", 1), call(20, committed, "a", 2)},
+			1, checkerRequests},
 		"retry left a gap":            {[]*op{call(0, unknown, "a", 0), call(20, committed, "a", 2)}, 2, checkerKeys},
 		"two requests with one value": {[]*op{call(0, committed, "a", 1), call(5, committed, "b", 1)}, 2, checkerKeys},
 	} {
 		expectCheckers(t, name, history{ops: c.ops, markers: set(fill("key k #", c.final))}, c.want)
 	}
 
-	array := &op{outcome: unknown, allocations: []allocation{{key: "a"}, {key: "b"}}, creates: []string{"key a 1", "key b 1"}}
+	array := &op{
+		outcome:     unknown,
+		allocations: []allocation{{key: "a"}, {key: "b"}},
+		creates:     []string{"key a 1", "key b 1"},
+	}
 	expectCheckers(t, "whole array", history{ops: []*op{array}, markers: set("key a 1", "key b 1")})
 	expectCheckers(t, "part of an array", history{ops: []*op{array}, markers: set("key a 1")}, checkerAtomicity)
 }

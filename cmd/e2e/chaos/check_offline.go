@@ -104,5 +104,6 @@ func (c *offlineCoverage) add(h history) {
 }
 
 func (c offlineCoverage) String() string {
-	return fmt.Sprintf("%d values returned without a leader; meanwhile %d changes acknowledged, %d unknown", c.values, c.acknowledged, c.unknown)
+	return fmt.Sprintf("%d values returned without a leader; meanwhile %d changes acknowledged, %d unknown",
+		c.values, c.acknowledged, c.unknown)
 }

@@ -33,16 +33,24 @@ func TestCheckOffline(t *testing.T) {
 			ops  []*op
 			want string
 		}{
-			"new value":                     {[]*op{next(1, 2, nth(0, 1)), acknowledged, next(21, 22, nth(1, 1))}, ""},
-			"old value":                     {[]*op{acknowledged, next(21, 22, nth(0, 5))}, checkerOffline},
-			"old values in later rows":      {[]*op{acknowledged, next(21, 22, nth(1, 1), nth(0, 5), nth(0, 6))}, checkerOffline},
-			"old value during the wait":     {[]*op{acknowledged, next(11, 12, nth(1, 1)), next(19, 30, nth(0, 5))}, ""},
-			"old value after 40003":         {[]*op{canceled, next(21, 22, nth(1, 1)), next(23, 24, nth(0, 5))}, ""},
-			"change after a canceled one":   {[]*op{canceled, change(2, 21, 22, committed), next(23, 24, nth(0, 5))}, checkerOffline},
-			"epoch of a canceled change":    {[]*op{canceled, next(21, 22, nth(1, 1)), change(2, 23, 24, committed), next(25, 26, nth(1, 2))}, checkerOffline},
-			"epoch of a failed change":      {[]*op{change(1, 10, 20, failed), next(21, 22, nth(1, 1))}, checkerOffline},
-			"epoch that no change started":  {[]*op{next(21, 22, nth(3, 1))}, checkerOffline},
-			"duplicate within an epoch":     {[]*op{canceled, next(21, 22, nth(1, 1)), next(23, 24, nth(1, 1))}, checkerUniqueness},
+			"new value": {[]*op{next(1, 2, nth(0, 1)), acknowledged, next(21, 22, nth(1, 1))}, ""},
+			"old value": {[]*op{acknowledged, next(21, 22, nth(0, 5))}, checkerOffline},
+			"old values in later rows": {[]*op{acknowledged, next(21, 22, nth(1, 1), nth(0, 5), nth(0, 6))},
+				checkerOffline},
+			"old value during the wait": {[]*op{acknowledged, next(11, 12, nth(1, 1)), next(19, 30, nth(0, 5))},
+				""},
+			"old value after 40003": {[]*op{canceled, next(21, 22, nth(1, 1)), next(23, 24, nth(0, 5))}, ""},
+			"change after a canceled one": {[]*op{canceled, change(2, 21, 22, committed), next(23, 24, nth(0, 5))},
+				checkerOffline},
+			"epoch of a canceled change": {[]*op{
+				canceled, next(21, 22, nth(1, 1)), change(2, 23, 24, committed), next(25, 26, nth(1, 2)),
+			},
+				checkerOffline},
+			"epoch of a failed change": {[]*op{change(1, 10, 20, failed), next(21, 22, nth(1, 1))},
+				checkerOffline},
+			"epoch that no change started": {[]*op{next(21, 22, nth(3, 1))}, checkerOffline},
+			"duplicate within an epoch": {[]*op{canceled, next(21, 22, nth(1, 1)), next(23, 24, nth(1, 1))},
+				checkerUniqueness},
 			"last value of the first epoch": {[]*op{next(1, 2, nth(0, positionsPerEpoch-1))}, ""},
 		} {
 			expectCheckers(t, name+", "+title, history{ops: c.ops, positions: positions}, c.want)
@@ -53,7 +61,14 @@ func TestCheckOffline(t *testing.T) {
 func TestOfflineCoverage(t *testing.T) {
 	const s = time.Second
 	next := func(node int, start, end time.Duration) *op {
-		return &op{workload: offlineNextvalWorkload, node: node, start: start, end: end, outcome: committed, offline: make([]value, 2)}
+		return &op{
+			workload: offlineNextvalWorkload,
+			node:     node,
+			start:    start,
+			end:      end,
+			outcome:  committed,
+			offline:  make([]value, 2),
+		}
 	}
 
 	change := func(node int, start, end time.Duration, result outcome) *op {

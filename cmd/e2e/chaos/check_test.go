@@ -46,7 +46,8 @@ func TestCheckEffects(t *testing.T) {
 		expectCheckers(t, name+", no effect", history{ops: ops, markers: set("old")}, c.none)
 		expectCheckers(t, name+", only created", history{ops: ops, markers: set("old", "new")}, c.partial)
 		expectCheckers(t, name+", only dropped", history{ops: ops, markers: set()}, c.partial)
-		expectCheckers(t, name+", only notified", history{ops: ops, markers: set("old"), notified: map[int64]bool{2: true}}, c.partial)
+		expectCheckers(t, name+", only notified",
+			history{ops: ops, markers: set("old"), notified: map[int64]bool{2: true}}, c.partial)
 		expectCheckers(t, name+", all effects", history{ops: ops, markers: set("new")}, c.all)
 		expectCheckers(t, name+", no final state", history{ops: ops})
 	}
@@ -88,16 +89,20 @@ func TestCheckVersions(t *testing.T) {
 		ops  []*op
 		want string
 	}{
-		"new version":           {[]*op{write(1, 1, 2, committed), read(1, 3, 4)}, ""},
-		"initial version":       {[]*op{write(1, 1, 2, committed), read(0, 3, 4)}, checkerVisibility},
-		"replaced version":      {[]*op{write(1, 1, 2, committed), write(2, 3, 4, committed), read(1, 5, 6)}, checkerVisibility},
-		"concurrent read":       {[]*op{write(1, 1, 4, committed), read(0, 3, 9)}, ""},
-		"concurrent writes":     {[]*op{write(1, 1, 4, committed), write(2, 3, 5, committed), read(1, 6, 7)}, ""},
-		"unacknowledged write":  {[]*op{write(1, 1, 2, unknown), read(0, 3, 4)}, ""},
-		"late commit":           {[]*op{write(1, 1, 2, unknown), write(2, 3, 4, committed), read(1, 5, 6)}, ""},
-		"replaced after a read": {[]*op{write(1, 1, 2, unknown), read(1, 3, 4), write(2, 5, 6, committed), read(1, 7, 8)}, checkerVisibility},
-		"failed write":          {[]*op{write(1, 1, 2, failed), read(1, 3, 4)}, checkerOutcome},
-		"no such version":       {[]*op{read(9, 3, 4)}, checkerVisibility},
+		"new version":     {[]*op{write(1, 1, 2, committed), read(1, 3, 4)}, ""},
+		"initial version": {[]*op{write(1, 1, 2, committed), read(0, 3, 4)}, checkerVisibility},
+		"replaced version": {[]*op{write(1, 1, 2, committed), write(2, 3, 4, committed), read(1, 5, 6)},
+			checkerVisibility},
+		"concurrent read":      {[]*op{write(1, 1, 4, committed), read(0, 3, 9)}, ""},
+		"concurrent writes":    {[]*op{write(1, 1, 4, committed), write(2, 3, 5, committed), read(1, 6, 7)}, ""},
+		"unacknowledged write": {[]*op{write(1, 1, 2, unknown), read(0, 3, 4)}, ""},
+		"late commit":          {[]*op{write(1, 1, 2, unknown), write(2, 3, 4, committed), read(1, 5, 6)}, ""},
+		"replaced after a read": {[]*op{
+			write(1, 1, 2, unknown), read(1, 3, 4), write(2, 5, 6, committed), read(1, 7, 8),
+		},
+			checkerVisibility},
+		"failed write":    {[]*op{write(1, 1, 2, failed), read(1, 3, 4)}, checkerOutcome},
+		"no such version": {[]*op{read(9, 3, 4)}, checkerVisibility},
 	} {
 		expectCheckers(t, name, history{ops: c.ops}, c.want)
 	}

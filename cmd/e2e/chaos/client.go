@@ -79,7 +79,8 @@ func (c *client) start(workload string) *txn {
 
 	if c.impatient {
 		// The limits range from a fraction of a commit's latency to a good part of a fault's duration.
-		limit := time.Millisecond + c.upTo(pick(c.rand, []time.Duration{3 * time.Millisecond, 30 * time.Millisecond, time.Second}))
+		limit := time.Millisecond +
+			c.upTo(pick(c.rand, []time.Duration{3 * time.Millisecond, 30 * time.Millisecond, time.Second}))
 		c.cancelAfter = 0
 		switch c.rand.IntN(8) {
 		case 0:

@@ -29,7 +29,9 @@ const (
 )
 
 func (s joinStep) String() string {
-	return [...]string{"started", "requested", "removed", "added", "copying", "halfway", "caught-up", "promoted", "ready"}[s]
+	return [...]string{
+		"started", "requested", "removed", "added", "copying", "halfway", "caught-up", "promoted", "ready",
+	}[s]
 }
 
 // rejoin is the state of a rejoin. In its roles, the follower is the joining node.

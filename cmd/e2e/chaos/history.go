@@ -89,7 +89,8 @@ func (o *op) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "op %d (%s) on %s: %s\n", o.id, o.workload, seqdserver.NodeID(o.node), o.outcome)
 	for _, s := range o.steps {
-		fmt.Fprintf(&b, "  %8.4f %8.4f  %s  => %s\n", s.start.Seconds(), s.end.Seconds(), s.sql, strings.TrimSpace(s.code+" "+s.result))
+		fmt.Fprintf(&b, "  %8.4f %8.4f  %s  => %s\n",
+			s.start.Seconds(), s.end.Seconds(), s.sql, strings.TrimSpace(s.code+" "+s.result))
 	}
 	return b.String()
 }

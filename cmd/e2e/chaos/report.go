@@ -55,7 +55,8 @@ func (p *report) add(r *round) error {
 		fmt.Fprintf(p.out, "        offline sequences: %v\n", offline)
 	}
 
-	header := fmt.Sprintf("seed %d, round %d, %s (times in seconds):\n%s\n", r.seed, r.number, r.fault.name, strings.Join(r.timeline, "\n"))
+	header := fmt.Sprintf("seed %d, round %d, %s (times in seconds):\n%s\n",
+		r.seed, r.number, r.fault.name, strings.Join(r.timeline, "\n"))
 	var all, fresh strings.Builder
 	for _, f := range r.findings {
 		all.WriteString(f.String())
@@ -104,7 +105,9 @@ func (p *report) save(r *round, findings string) (err error) {
 
 	p.saved++
 	var history strings.Builder
-	for _, o := range slices.SortedFunc(slices.Values(r.history.ops), func(a, b *op) int { return cmp.Compare(a.start, b.start) }) {
+	for _, o := range slices.SortedFunc(slices.Values(r.history.ops), func(a, b *op) int {
+		return cmp.Compare(a.start, b.start)
+	}) {
 		history.WriteString(o.String())
 	}
 

@@ -363,7 +363,8 @@ func (r *round) readMarkers() error {
 		} else if !maps.Equal(first, markers) {
 			rows = slices.DeleteFunc(rows, func(m string) bool { return first[m] })
 			maps.DeleteFunc(first, func(m string, _ bool) bool { return markers[m] })
-			return fmt.Errorf("only node1 has %q; only %s has %q", slices.Sorted(maps.Keys(first)), seqdserver.NodeID(node), rows)
+			return fmt.Errorf("only node1 has %q; only %s has %q",
+				slices.Sorted(maps.Keys(first)), seqdserver.NodeID(node), rows)
 		}
 	}
 

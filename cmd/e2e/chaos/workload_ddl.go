@@ -20,28 +20,35 @@ const versionRange = 1_000_000
 var registers = []register{
 	{name: "renamed sequence", sequence: true, setup: "CREATE SEQUENCE renamed", probe: "SELECT nextval('renamed')",
 		write: "ALTER SEQUENCE renamed RENAME TO renamed#; CREATE SEQUENCE renamed START #000000"},
-	{name: "recreated sequence", sequence: true, setup: "CREATE SEQUENCE recreated", probe: "SELECT nextval('recreated')",
+	{name: "recreated sequence", sequence: true, setup: "CREATE SEQUENCE recreated",
+		probe: "SELECT nextval('recreated')",
 		write: "DROP SEQUENCE recreated; CREATE SEQUENCE recreated START #000000 CACHE 5"},
-	{name: "restarted sequence", sequence: true, setup: "CREATE SEQUENCE restarted CACHE 5", probe: "SELECT nextval('restarted')",
+	{name: "restarted sequence", sequence: true, setup: "CREATE SEQUENCE restarted CACHE 5",
+		probe: "SELECT nextval('restarted')",
 		write: "ALTER SEQUENCE restarted RESTART #000000"},
 	{name: "setval", sequence: true, setup: "CREATE SEQUENCE moved", probe: "SELECT nextval('moved')",
 		write: "SELECT setval('moved', #000000)"},
 	{name: "setval with order=node", sequence: true, probe: "SELECT nextval('moved_per_node')",
 		setup: "CREATE SEQUENCE moved_per_node; SECURITY LABEL FOR seqd ON SEQUENCE moved_per_node IS 'order=node'",
 		write: "SELECT setval('moved_per_node', #000000)"},
-	{name: "renamed schema", sequence: true, setup: "CREATE SCHEMA live; CREATE SEQUENCE live.s", probe: "SELECT nextval('live.s')",
+	{name: "renamed schema", sequence: true, setup: "CREATE SCHEMA live; CREATE SEQUENCE live.s",
+		probe: "SELECT nextval('live.s')",
 		write: "ALTER SCHEMA live RENAME TO live#; CREATE SCHEMA live; CREATE SEQUENCE live.s START #000000"},
-	{name: "column default", setup: "CREATE TABLE defaults (v int DEFAULT 0)", probe: "INSERT INTO defaults DEFAULT VALUES RETURNING v",
+	{name: "column default", setup: "CREATE TABLE defaults (v int DEFAULT 0)",
+		probe: "INSERT INTO defaults DEFAULT VALUES RETURNING v",
 		write: "ALTER TABLE defaults ALTER v SET DEFAULT #"},
-	{name: "column type", setup: "CREATE TABLE retyped AS SELECT 0 AS v", probe: "UPDATE retyped SET v = v RETURNING v::int",
+	{name: "column type", setup: "CREATE TABLE retyped AS SELECT 0 AS v",
+		probe: "UPDATE retyped SET v = v RETURNING v::int",
 		write: "ALTER TABLE retyped ALTER v TYPE numeric(20) USING #; ALTER TABLE retyped ALTER v TYPE bigint"},
 	{name: "enum label", setup: "CREATE TYPE labels AS ENUM ('0')", write: "ALTER TYPE labels ADD VALUE '#'",
 		probe: "INSERT INTO sink VALUES (enum_last(NULL::labels)::text::int) RETURNING v"},
 	{name: "domain default", setup: "CREATE DOMAIN amount AS int DEFAULT 0; CREATE TABLE amounts (v amount)",
 		write: "ALTER DOMAIN amount SET DEFAULT #", probe: "INSERT INTO amounts DEFAULT VALUES RETURNING v"},
-	{name: "replaced view", setup: "CREATE VIEW replaced AS SELECT 0 AS v", probe: "INSERT INTO sink SELECT v FROM replaced RETURNING v",
+	{name: "replaced view", setup: "CREATE VIEW replaced AS SELECT 0 AS v",
+		probe: "INSERT INTO sink SELECT v FROM replaced RETURNING v",
 		write: "CREATE OR REPLACE VIEW replaced AS SELECT # AS v"},
-	{name: "truncated table", setup: "CREATE TABLE truncated AS SELECT 0 AS v", probe: "UPDATE truncated SET v = v RETURNING v",
+	{name: "truncated table", setup: "CREATE TABLE truncated AS SELECT 0 AS v",
+		probe: "UPDATE truncated SET v = v RETURNING v",
 		write: "TRUNCATE truncated; INSERT INTO truncated VALUES (#)"},
 	{name: "replaced function", setup: "CREATE FUNCTION body() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 0;END'",
 		write: "CREATE OR REPLACE FUNCTION body() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN #;END'",
@@ -54,7 +61,8 @@ var registers = []register{
 		setup: "CREATE TABLE stamped (v int); CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.v := 0;RETURN NEW;END'; " +
 			"CREATE TRIGGER stamp BEFORE INSERT ON stamped FOR EACH ROW EXECUTE FUNCTION stamp()",
 		write: "CREATE OR REPLACE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.v := #;RETURN NEW;END'"},
-	{name: "comment", read: true, setup: "CREATE TABLE commented (); COMMENT ON TABLE commented IS '0'", write: "COMMENT ON TABLE commented IS '#'",
+	{name: "comment", read: true, setup: "CREATE TABLE commented (); COMMENT ON TABLE commented IS '0'",
+		write: "COMMENT ON TABLE commented IS '#'",
 		probe: "SELECT obj_description('commented'::regclass, 'pg_class')"},
 }
 
@@ -139,27 +147,35 @@ type objectKind struct {
 }
 
 var objectKinds = []objectKind{
-	{name: "sequence", marker: "relation s#", create: "CREATE SEQUENCE s#", use: "SELECT nextval('s#')", drop: "DROP SEQUENCE s#", afterDrop: "42P01"},
-	{name: "table", marker: "relation t#", create: "CREATE TABLE t# (id serial PRIMARY KEY)", use: "INSERT INTO t# DEFAULT VALUES",
+	{name: "sequence", marker: "relation s#", create: "CREATE SEQUENCE s#", use: "SELECT nextval('s#')",
+		drop: "DROP SEQUENCE s#", afterDrop: "42P01"},
+	{name: "table", marker: "relation t#", create: "CREATE TABLE t# (id serial PRIMARY KEY)",
+		use:  "INSERT INTO t# DEFAULT VALUES",
 		drop: "DROP TABLE t#", afterDrop: "42P01"},
-	{name: "view", marker: "relation v#", create: "CREATE VIEW v# AS SELECT 1 AS v", use: "INSERT INTO sink SELECT v FROM v#",
+	{name: "view", marker: "relation v#", create: "CREATE VIEW v# AS SELECT 1 AS v",
+		use:  "INSERT INTO sink SELECT v FROM v#",
 		drop: "DROP VIEW v#", afterDrop: "42P01"},
-	{name: "index", marker: "relation i#", create: "CREATE UNIQUE INDEX i# ON @ (v) WHERE v = #", use: "INSERT INTO @ (v) VALUES (#), (#)",
+	{name: "index", marker: "relation i#", create: "CREATE UNIQUE INDEX i# ON @ (v) WHERE v = #",
+		use:  "INSERT INTO @ (v) VALUES (#), (#)",
 		drop: "DROP INDEX i#", whilePresent: "23505"},
 	{name: "column", marker: "column c#", create: "ALTER TABLE @ ADD c# int", use: "INSERT INTO @ (c#) VALUES (1)",
 		drop: "ALTER TABLE @ DROP c#", afterDrop: "42703"},
-	{name: "enum", marker: "type e#", create: "CREATE TYPE e# AS ENUM ('1')", use: "INSERT INTO sink VALUES ('1'::e#::text::int)",
+	{name: "enum", marker: "type e#", create: "CREATE TYPE e# AS ENUM ('1')",
+		use:  "INSERT INTO sink VALUES ('1'::e#::text::int)",
 		drop: "DROP TYPE e#", afterDrop: "42704"},
 	{name: "domain", marker: "type d#", create: "CREATE DOMAIN d# AS int", use: "INSERT INTO sink VALUES (1::d#)",
 		drop: "DROP DOMAIN d#", afterDrop: "42704"},
-	{name: "schema", marker: "schema n#", create: "CREATE SCHEMA n#", use: "CREATE TABLE n#.t ()", drop: "DROP SCHEMA n# CASCADE", afterDrop: "3F000"},
+	{name: "schema", marker: "schema n#", create: "CREATE SCHEMA n#", use: "CREATE TABLE n#.t ()",
+		drop: "DROP SCHEMA n# CASCADE", afterDrop: "3F000"},
 	{name: "role", marker: "role chaos#", create: "CREATE ROLE chaos#", use: "ALTER ROLE chaos# CONNECTION LIMIT 1",
 		drop: "DROP ROLE chaos#", afterDrop: "42704"},
 	{name: "function", marker: "function f#", create: "CREATE FUNCTION f#() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 		use: "INSERT INTO sink VALUES (f#())", drop: "DROP FUNCTION f#", afterDrop: "42883"},
-	{name: "trigger", marker: "trigger r#", create: "CREATE TRIGGER r# AFTER INSERT ON @ FOR EACH ROW WHEN (NEW.v = #) EXECUTE FUNCTION reject()",
-		use: "INSERT INTO @ (v) VALUES (#)", drop: "DROP TRIGGER r# ON @", whilePresent: "23514"},
-	{name: "grant", marker: "grant g#", create: "CREATE SEQUENCE g#; GRANT USAGE ON g# TO app", use: "SET LOCAL ROLE app; SELECT nextval('g#')",
+	{name: "trigger", marker: "trigger r#",
+		create: "CREATE TRIGGER r# AFTER INSERT ON @ FOR EACH ROW WHEN (NEW.v = #) EXECUTE FUNCTION reject()",
+		use:    "INSERT INTO @ (v) VALUES (#)", drop: "DROP TRIGGER r# ON @", whilePresent: "23514"},
+	{name: "grant", marker: "grant g#", create: "CREATE SEQUENCE g#; GRANT USAGE ON g# TO app",
+		use:  "SET LOCAL ROLE app; SELECT nextval('g#')",
 		drop: "REVOKE USAGE ON g# FROM app", afterDrop: "42501"},
 }
 
@@ -178,7 +194,8 @@ var catalogMarkers = []string{
 // planObjects adds the clients that create, use and drop objects, each step on a random node.
 func (r *round) planObjects() {
 	r.markerQueries = append(r.markerQueries, catalogMarkers...)
-	r.setup = append(r.setup, "CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE check_violation; END'")
+	r.setup = append(r.setup,
+		"CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE check_violation; END'")
 	for i := range nodes {
 		table := fmt.Sprintf("own%d", i)
 		r.setup = append(r.setup, "CREATE TABLE "+table+" (v bigint)")

@@ -42,7 +42,8 @@ var timeSequences = []struct {
 
 func (r *round) planTimeOrdered(victim int) {
 	for _, s := range timeSequences {
-		r.setup = append(r.setup, "CREATE SEQUENCE "+s.name+" "+s.options, label(s.name, fill("values=time epoch=#", timeEpoch)))
+		r.setup = append(r.setup, "CREATE SEQUENCE "+s.name+" "+s.options,
+			label(s.name, fill("values=time epoch=#", timeEpoch)))
 	}
 
 	for node := range nodes {
@@ -131,7 +132,9 @@ func (c *client) nextShuffled(before func(*txn)) {
 	t := c.start("shuffled")
 	defer t.finish()
 
-	sequence := pick(c.rand, []string{"shuffled", "shuffled_cached", "shuffled_per_node", alteredSequence, alteredSequence})
+	sequence := pick(c.rand, []string{
+		"shuffled", "shuffled_cached", "shuffled_per_node", alteredSequence, alteredSequence,
+	})
 	forms := []string{"SELECT nextval('@')", "SELECT nextval('@')", "SELECT nextval('@'), currval('@')",
 		"SELECT nextval('@'), lastval()", "SELECT nextval('@') FROM generate_series(1, 30)"}
 	if sequence == alteredSequence {
@@ -158,8 +161,12 @@ func (c *client) alterShuffled() {
 	defer t.finish()
 
 	t.exec("BEGIN")
-	t.exec(pick(c.rand, []string{"ALTER SEQUENCE " + alteredSequence + " CACHE 1", "ALTER SEQUENCE " + alteredSequence + " CACHE 10",
-		label(alteredSequence, shuffledLabel), label(alteredSequence, "order=node")}))
+	t.exec(pick(c.rand, []string{
+		"ALTER SEQUENCE " + alteredSequence + " CACHE 1",
+		"ALTER SEQUENCE " + alteredSequence + " CACHE 10",
+		label(alteredSequence, shuffledLabel),
+		label(alteredSequence, "order=node"),
+	}))
 	t.exec("SELECT nextval('" + alteredSequence + "')")
 
 	if n := t.number(); !c.oneIn(4) && t.decide("COMMIT") {

@@ -15,8 +15,8 @@ const (
 
 // planKeys adds the clients of counters per key and of idempotent requests.
 func (r *round) planKeys() {
-	r.setup = append(r.setup, "CREATE EXTENSION seqd_keys", "CREATE SEQUENCE keyed MAXVALUE 1000000", "CREATE SEQUENCE requested",
-		"INSERT INTO sequence_keys VALUES ('keyed', 'exhausted', 1000000)")
+	r.setup = append(r.setup, "CREATE EXTENSION seqd_keys", "CREATE SEQUENCE keyed MAXVALUE 1000000",
+		"CREATE SEQUENCE requested", "INSERT INTO sequence_keys VALUES ('keyed', 'exhausted', 1000000)")
 	r.markerQueries = append(r.markerQueries, "SELECT 'key ' || key || ' ' || last_value FROM sequence_keys")
 
 	for node := range nodes {
@@ -97,18 +97,30 @@ func (c *client) nextRequested(before func(*txn)) {
 // repeatRequests repeats every request of the round. Afterward no request is unanswered, so the checker accepts no
 // gap in their values.
 func (r *round) repeatRequests() error {
-	o := &op{id: r.lastID.Add(1), workload: "repeat all requests", node: r.number % nodes, start: r.now(), outcome: unknown}
+	o := &op{
+		id:       r.lastID.Add(1),
+		workload: "repeat all requests",
+		node:     r.number % nodes,
+		start:    r.now(),
+		outcome:  unknown,
+	}
 	defer r.add(o)
 
 	for n := range r.lastRequest.Load() {
 		o.allocations = append(o.allocations, request(n+1))
 	}
 
-	sql := fmt.Sprintf("SELECT nextval('requested', 'tenant' || n %% %d, n::text) FROM generate_series(1, %d) n", sharedKeys, len(o.allocations))
+	sql := fmt.Sprintf("SELECT nextval('requested', 'tenant' || n %% %d, n::text) FROM generate_series(1, %d) n",
+		sharedKeys, len(o.allocations))
 	results, err := r.query(o.node, r.database, sql)
 	o.end = r.now()
 	if err == nil {
-		o.outcome, o.steps = committed, []step{{sql: sql, start: o.start, end: o.end, result: strings.Join(results, " ")}}
+		o.outcome, o.steps = committed, []step{{
+			sql:    sql,
+			start:  o.start,
+			end:    o.end,
+			result: strings.Join(results, " "),
+		}}
 		answer(o.allocations, results)
 	}
 

@@ -17,7 +17,8 @@ var lockKinds = []lockKind{
 	{name: "session advisory lock", acquire: "SELECT pg_advisory_lock(#)", release: "SELECT pg_advisory_unlock(#)"},
 	{name: "transaction advisory lock", acquire: "SELECT pg_advisory_xact_lock(#)"},
 	{name: "LOCK TABLE without rows", setup: "CREATE TABLE mutex# (v int)", acquire: "LOCK TABLE mutex#"},
-	{name: "LOCK TABLE with rows", setup: "CREATE TABLE mutex# AS SELECT 1 AS v", acquire: "LOCK TABLE mutex# IN EXCLUSIVE MODE"},
+	{name: "LOCK TABLE with rows", setup: "CREATE TABLE mutex# AS SELECT 1 AS v",
+		acquire: "LOCK TABLE mutex# IN EXCLUSIVE MODE"},
 	{name: "FOR UPDATE", setup: "CREATE TABLE mutex# AS SELECT 1 AS v", acquire: "SELECT v FROM mutex# FOR UPDATE"},
 }
 

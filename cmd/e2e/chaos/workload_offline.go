@@ -71,14 +71,21 @@ func offlineSequences() []offlineSequence {
 
 	return []offlineSequence{
 		{"offline_short", create("", "2s"), []script{{setval}, {restart}}},
-		{"offline_cached", create("CACHE 20", "6s"), []script{{setval}, {cancel(setval), setval}, {cancel(restart), setval}, {restart}}},
+		{"offline_cached", create("CACHE 20", "6s"),
+			[]script{{setval}, {cancel(setval), setval}, {cancel(restart), setval}, {restart}}},
 		// The change after a canceled reduction must still wait for the old period.
-		{"offline_reduced", create("", "6s"), []script{{reduce, setval, raise}, {remove, setval, raise}, {reduce, remove, restart, raise}}},
+		{"offline_reduced", create("", "6s"),
+			[]script{{reduce, setval, raise}, {remove, setval, raise}, {reduce, remove, restart, raise}}},
 		{offlineDropped, create("", "6s"), []script{{recreate}, {drop, recreate}, {rename}}},
-		{offlineShuffled, "CREATE SEQUENCE @ " + rangeOptions(1) + "; " + label("@", shuffledLabel+" order=node offline=6s") + "; " + restart.sql,
+		{offlineShuffled, "CREATE SEQUENCE @ " + rangeOptions(1) + "; " +
+			label("@", shuffledLabel+" order=node offline=6s") + "; " + restart.sql,
 			[]script{{restart}, {cancel(restart), restart}, {reduce, restart, raise}}},
-		{offlineForward, "CREATE SEQUENCE @; " + period("6s"), []script{{{sql: "SELECT seqd.advance('@', %)", forward: true}},
-			{{sql: "ALTER SEQUENCE @ CACHE 1", forward: true}}, {{sql: "ALTER SEQUENCE @ CACHE 10", forward: true}}}},
+		{offlineForward, "CREATE SEQUENCE @; " + period("6s"),
+			[]script{
+				{{sql: "SELECT seqd.advance('@', %)", forward: true}},
+				{{sql: "ALTER SEQUENCE @ CACHE 1", forward: true}},
+				{{sql: "ALTER SEQUENCE @ CACHE 10", forward: true}},
+			}},
 	}
 }
 

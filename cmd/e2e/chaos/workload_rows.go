@@ -46,7 +46,8 @@ const undefinedTable = "42P01"
 func (r *round) planRows() {
 	r.newLedger("ledger")
 	r.newLedger("swapped")
-	r.setup = append(r.setup, "CREATE TABLE counter AS SELECT 0 AS n", "CREATE SEQUENCE plain", "CREATE SEQUENCE cached CACHE 20",
+	r.setup = append(r.setup, "CREATE TABLE counter AS SELECT 0 AS n", "CREATE SEQUENCE plain",
+		"CREATE SEQUENCE cached CACHE 20",
 		"CREATE SEQUENCE per_node", "SECURITY LABEL FOR seqd ON SEQUENCE per_node IS 'order=node'")
 
 	for node := range nodes {

@@ -62,7 +62,8 @@ func TestFewCommits(t *testing.T) {
 		{name: "catalog", setup: create, sql: "SELECT nextval(oid)" + inSchema, want: ones},
 		{name: "aggregate", setup: create, sql: "SELECT sum(nextval(oid))" + inSchema, want: strconv.Itoa(sequences)},
 		{name: "script", setup: create, sql: repeat("SELECT nextval('s#')", ";"), want: ones},
-		{name: "serial", setup: "CREATE TABLE t (" + repeat("c# serial", ",") + ")", sql: "INSERT INTO t DEFAULT VALUES RETURNING *", want: ones},
+		{name: "serial", setup: "CREATE TABLE t (" + repeat("c# serial", ",") + ")",
+			sql: "INSERT INTO t DEFAULT VALUES RETURNING *", want: ones},
 		{name: "identity", setup: "CREATE TABLE t (" + repeat("c# int GENERATED ALWAYS AS IDENTITY", ",") + ")",
 			sql: "INSERT INTO t DEFAULT VALUES RETURNING *", want: ones},
 		{name: "prepared", setup: create, want: ones, pipeline: func(b *pgconn.Batch, sequence string) {
@@ -87,7 +88,8 @@ func TestFewCommits(t *testing.T) {
 
 				sqltest.Eventually(t, "a run does not stall", func() bool {
 					run++
-					conn.Exec(fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s", fmt.Sprint(role, "_", x.name, run), x.setup))
+					conn.Exec(fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s",
+						fmt.Sprint(role, "_", x.name, run), x.setup))
 					before := committed(t, c, leader)
 					began := time.Now()
 					got := ""
@@ -149,7 +151,8 @@ func TestSharedNames(t *testing.T) {
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	a := sqltest.Connect(t, server.DSN())
 	b := sqltest.Connect(t, server.DSN())
-	a.Exec("CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;" + repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
+	a.Exec("CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;" +
+		repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
 	b.Exec("SET search_path = b")
 
 	all := func(conn *sqltest.Conn, suffix string, want int) {

@@ -89,7 +89,9 @@ var goPrograms = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return seqdserver.Cached("go-clients", runtime.Version()+sources, func(dir string) error { return goBuild(dir, "./...") })
+	return seqdserver.Cached("go-clients", runtime.Version()+sources, func(dir string) error {
+		return goBuild(dir, "./...")
+	})
 })
 
 func goProgram(name string) func(*testing.T) []string {
@@ -119,7 +121,9 @@ func javaProgram(name, classPath string, options ...string) func(*testing.T) []s
 		must.OK(t, err)
 		compiler, err = filepath.EvalSymlinks(compiler) // The path names the version of the JDK.
 		must.OK(t, err)
-		dir, err := seqdserver.Cached(name, compiler+classPath+text, func(dir string) error { return compileJava(dir, classPath, source) })
+		dir, err := seqdserver.Cached(name, compiler+classPath+text, func(dir string) error {
+			return compileJava(dir, classPath, source)
+		})
 		must.OK(t, err)
 
 		return java(name, classPath+":"+dir, options...)
@@ -129,7 +133,9 @@ func javaProgram(name, classPath string, options ...string) func(*testing.T) []s
 // compileJava compiles Java sources. Like the function java, it disables the JVM's optimizing compiler and its garbage
 // collector threads, which only slow down a short-lived program.
 func compileJava(dir, classPath string, sources ...string) error {
-	line := append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn", "-proc:none", "-cp", classPath, "-d", dir}, sources...)
+	line := append([]string{
+		"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn", "-proc:none", "-cp", classPath, "-d", dir,
+	}, sources...)
 	if out, err := exec.Command("javac", line...).CombinedOutput(); err != nil {
 		return fmt.Errorf("javac: %w\n%s", err, out)
 	}
@@ -159,16 +165,21 @@ var clients = []client{
 	{name: "lib/pq", version: goModule("github.com/lib/pq"), command: goProgram("pq")},
 	{name: "GORM", version: goModule("gorm.io/gorm"), command: goProgram("gorm")},
 	{name: "bun", version: goModule("github.com/uptrace/bun"), command: goProgram("bun")},
-	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"), command: goProgram("migrate"), notes: "The version shown is that of goose."},
+	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"),
+		command: goProgram("migrate"), notes: "The version shown is that of goose."},
 	{name: "psycopg2", version: conda(clientenv.Main, "psycopg2"), command: script(pinnedPython, "psycopg2_client.py")},
 	{name: "psycopg 3", version: conda(clientenv.Main, "psycopg"), command: script(pinnedPython, "psycopg3_client.py")},
-	{name: "asyncpg", version: conda(clientenv.Asyncpg, "asyncpg"), command: script(asyncpgPython, "asyncpg_client.py"), notes: otherTypes},
+	{name: "asyncpg", version: conda(clientenv.Asyncpg, "asyncpg"),
+		command: script(asyncpgPython, "asyncpg_client.py"), notes: otherTypes},
 	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py")},
-	{name: "SQLAlchemy", version: conda(clientenv.Main, "sqlalchemy"), command: script(pinnedPython, "sqlalchemy_client.py")},
-	{name: "Alembic", version: conda(clientenv.Main, "alembic"), command: script(pinnedPython, "alembic_client.py"), keys: true},
+	{name: "SQLAlchemy", version: conda(clientenv.Main, "sqlalchemy"),
+		command: script(pinnedPython, "sqlalchemy_client.py")},
+	{name: "Alembic", version: conda(clientenv.Main, "alembic"),
+		command: script(pinnedPython, "alembic_client.py"), keys: true},
 	{name: "Django", version: conda(clientenv.Main, "django"), command: script(pinnedPython, "django_client.py")},
 	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc)},
-	{name: "Hibernate", version: debian("libhibernate3-java"), command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
+	{name: "Hibernate", version: debian("libhibernate3-java"),
+		command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
 	{name: "node-postgres", version: npm("pg"), command: script(node, "pg_client.js"), notes: otherTypes},
 	{name: "postgres.js", version: npm("postgres"), command: script(node, "postgresjs_client.js")},
 	{name: "knex", version: npm("knex"), command: script(node, "knex_client.js")},
@@ -176,18 +187,27 @@ var clients = []client{
 	{name: "Drizzle", version: npm("drizzle-orm"), command: script(node, "drizzle_client.js"), keys: true},
 	{name: "Sequelize", version: npm("sequelize"), command: script(node, "sequelize_client.js")},
 	{name: "TypeORM", version: npm("typeorm"), command: script(node, "typeorm_client.js")},
-	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl")},
+	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"},
+		command: script("perl", "dbd_pg.pl")},
 	{name: "ruby-pg", version: debian("ruby-pg"), command: script("ruby", "ruby_pg.rb")},
 	{name: "ActiveRecord", version: debian("ruby-activerecord"), command: script("ruby", "activerecord.rb")},
-	{name: "ActiveRecord migrations", version: debian("ruby-activerecord"), command: script("ruby", "activerecord_migrate.rb")},
+	{name: "ActiveRecord migrations", version: debian("ruby-activerecord"),
+		command: script("ruby", "activerecord_migrate.rb")},
 	{name: "Sequel", version: debian("ruby-sequel"), command: script("ruby", "sequel.rb")},
-	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php")},
+	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"},
+		command: script("php", "pdo.php")},
 	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py")},
-	{name: "PgBouncer, pool_mode=session", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("session"), env: []string{"PROXY=session"}},
-	{name: "PgBouncer, pool_mode=transaction", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("transaction"), env: []string{"PROXY=transaction"}},
-	{name: "HAProxy, option pgsql-check", version: []string{"haproxy", "-v"}, command: goProgram("proxy"), through: haproxy, env: []string{"PROXY=tcp"}},
-	{name: "pg_isready", version: []string{"pg_isready", "--version"}, command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }},
-	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), notes: "This is the Prometheus exporter."},
+	{name: "PgBouncer, pool_mode=session", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"),
+		through: pgbouncer("session"), env: []string{"PROXY=session"}},
+	{name: "PgBouncer, pool_mode=transaction", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"),
+		through: pgbouncer("transaction"), env: []string{"PROXY=transaction"}},
+	{name: "HAProxy, option pgsql-check", version: []string{"haproxy", "-v"}, command: goProgram("proxy"),
+		through: haproxy, env: []string{"PROXY=tcp"}},
+	{name: "pg_isready", version: []string{"pg_isready", "--version"},
+		command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }},
+	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"),
+		command: script("sh", "exporter.sh"), notes: "This is the Prometheus exporter."},
 	{name: "check_postgres", version: debian("check-postgres"), command: script("sh", "check_postgres.sh")},
-	{name: "postgres_fdw and dblink", version: []string{"psql", "--version"}, command: foreign, local: "foreign_", notes: "The extensions run in PostgreSQL 15 and connect to seqd."},
+	{name: "postgres_fdw and dblink", version: []string{"psql", "--version"}, command: foreign,
+		local: "foreign_", notes: "The extensions run in PostgreSQL 15 and connect to seqd."},
 }

@@ -32,7 +32,8 @@ func TestAsyncpgChoosesNode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 
-	cmd := exec.CommandContext(ctx, python, "-c", chooseNode, fmt.Sprint(c.Nodes[1].Port()), fmt.Sprint(c.Nodes[0].Port()))
+	cmd := exec.CommandContext(ctx, python, "-c", chooseNode, fmt.Sprint(c.Nodes[1].Port()),
+		fmt.Sprint(c.Nodes[0].Port()))
 	cmd.Env = environment(t.TempDir())
 
 	out, err := cmd.CombinedOutput()

@@ -85,7 +85,8 @@ func (c *contract) wantSuccess() {
 func (p *probe) sessions(server *sqltest.Conn, condition string) []string {
 	p.t.Helper()
 
-	return sqltest.Column[string](server, "SELECT pid::text FROM pg_stat_activity WHERE usename <> 'postgres' AND "+condition)
+	return sqltest.Column[string](server,
+		"SELECT pid::text FROM pg_stat_activity WHERE usename <> 'postgres' AND "+condition)
 }
 
 // lock makes all calls for the sequence wait. unlock returns when seqd has responded to them.
@@ -95,7 +96,9 @@ func (p *probe) lock() (unlock func()) {
 
 	return func() {
 		owner.Exec("ROLLBACK")
-		sqltest.Eventually(p.t, "seqd has responded", func() bool { return len(p.sessions(p.seqd, "state = 'active'")) == 0 })
+		sqltest.Eventually(p.t, "seqd has responded", func() bool {
+			return len(p.sessions(p.seqd, "state = 'active'")) == 0
+		})
 	}
 }
 

@@ -32,5 +32,6 @@ func TestPythonExamplesPassLinters(t *testing.T) {
 
 	// ANN requires type annotations, and ANN401 would forbid Any.
 	run("ruff", "check", "--isolated", "--no-cache", "--line-length=120", "--extend-select=E,ANN", "--ignore=ANN401")
-	run("mypy", "--strict", "--cache-dir="+os.DevNull, "--python-executable="+clientenv.Python(t), "ids.py", "invoices.py")
+	run("mypy", "--strict", "--cache-dir="+os.DevNull, "--python-executable="+clientenv.Python(t),
+		"ids.py", "invoices.py")
 }

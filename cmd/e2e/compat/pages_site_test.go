@@ -63,8 +63,10 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 
 	sqltest.Connect(t, pg.DSN("postgres")).Exec("CREATE DATABASE shop")
 	sqltest.Connect(t, s.shop).Exec(shopSchema)
-	sqltest.Connect(t, s.shop).Exec(s.placeholders.Replace(seqdserver.Sources(t, manual.Example(t, "column_default.sql"))))
-	sqltest.Connect(t, s.shop).Exec(codeOf(t, "postgresql-tools.md", "Calling seqd from a column default", s.placeholders)[0])
+	sqltest.Connect(t, s.shop).
+		Exec(s.placeholders.Replace(seqdserver.Sources(t, manual.Example(t, "column_default.sql"))))
+	sqltest.Connect(t, s.shop).
+		Exec(codeOf(t, "postgresql-tools.md", "Calling seqd from a column default", s.placeholders)[0])
 
 	return s
 }

@@ -74,10 +74,13 @@ func (c *certificate) keyText(t *testing.T) string {
 func (c *certificate) revoke(t *testing.T, serial int64) string {
 	before := time.Now().Add(-time.Hour)
 	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
-		Number:                    big.NewInt(1),
-		ThisUpdate:                before,
-		NextUpdate:                c.NotAfter,
-		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: big.NewInt(serial), RevocationTime: before}},
+		Number:     big.NewInt(1),
+		ThisUpdate: before,
+		NextUpdate: c.NotAfter,
+		RevokedCertificateEntries: []x509.RevocationListEntry{{
+			SerialNumber:   big.NewInt(serial),
+			RevocationTime: before,
+		}},
 	}, c.Certificate, c.key)
 	must.OK(t, err)
 	return encode("X509 CRL", der)

@@ -133,12 +133,22 @@ func newLab(t *testing.T) *strings.Replacer {
 	server := issue(t, ca, "db.example.org", 2)
 	client := issue(t, ca, "certified", 3)
 	a := pgserver.ForTest(t, pgserver.Options{
-		Files:    map[string]string{"ca.crt": ca.text(), "server.crt": server.text(), "server.key": server.keyText(t)},
-		Settings: map[string]string{"ssl": "on", "ssl_ca_file": "../ca.crt", "ssl_cert_file": "../server.crt", "ssl_key_file": "../server.key"},
+		Files: map[string]string{"ca.crt": ca.text(), "server.crt": server.text(), "server.key": server.keyText(t)},
+		Settings: map[string]string{
+			"ssl":           "on",
+			"ssl_ca_file":   "../ca.crt",
+			"ssl_cert_file": "../server.crt",
+			"ssl_key_file":  "../server.key",
+		},
 	})
 
 	admin := sqltest.Connect(t, a.DSN("postgres"))
-	for _, sql := range []string{`CREATE DATABASE "my db"`, "CREATE DATABASE secret", "CREATE ROLE secret LOGIN PASSWORD 'one'", "CREATE ROLE certified LOGIN"} {
+	for _, sql := range []string{
+		`CREATE DATABASE "my db"`,
+		"CREATE DATABASE secret",
+		"CREATE ROLE secret LOGIN PASSWORD 'one'",
+		"CREATE ROLE certified LOGIN",
+	} {
 		admin.Exec(sql)
 	}
 
@@ -156,7 +166,8 @@ func newLab(t *testing.T) *strings.Replacer {
 	home := t.TempDir()
 	socket := a.Path("")
 	words := strings.NewReplacer("{A}", fmt.Sprint(a.Port), "{B}", fmt.Sprint(b.Port), "{down}", down, "{home}", home,
-		"{socket}", socket, "{socket URL}", strings.ReplaceAll(socket, "/", "%2F"), "{owner}", strings.TrimSpace(string(owner)))
+		"{socket}", socket, "{socket URL}", strings.ReplaceAll(socket, "/", "%2F"),
+		"{owner}", strings.TrimSpace(string(owner)))
 
 	for name, text := range map[string]string{
 		".pg_service.conf": "outside=1\n[other]\nnot a pair\n[twice] # first\nhost=127.0.0.1\nport={A}\nport={B}\n\n[twice]\nhost=127.0.0.1\nport={B}\n" +
@@ -164,11 +175,17 @@ func newLab(t *testing.T) *strings.Replacer {
 		"etc/pg_service.conf": "[system]\nhost=127.0.0.1\nport={A}\n[twice]\nhost=127.0.0.1\nport={B}\n",
 		".pgpass":             "localhost:*:*:*:wrong\n{socket}:{A}:*:secret:one\n127.0.0.1:{A}:secret:secret:one\n*:*:*:*:wrong\n",
 
-		"ca.crt": ca.text(), "other.crt": other.text(), "client.crt": client.text(), ".postgresql/postgresql.key": client.keyText(t),
-		"revoked.crl": ca.revoke(t, 2), "valid.crl": ca.revoke(t, 9), "other.crl": other.revoke(t, 9),
+		"ca.crt":                           ca.text(),
+		"other.crt":                        other.text(),
+		"client.crt":                       client.text(),
+		".postgresql/postgresql.key":       client.keyText(t),
+		"revoked.crl":                      ca.revoke(t, 2),
+		"valid.crl":                        ca.revoke(t, 9),
+		"other.crl":                        other.revoke(t, 9),
 		"constrained.crt":                  ca.constrained(t).text(),
 		"distrustful/.postgresql/root.crt": other.text(),
-		"revoking/.postgresql/root.crt":    ca.text(), "revoking/.postgresql/root.crl": ca.revoke(t, 2),
+		"revoking/.postgresql/root.crt":    ca.text(),
+		"revoking/.postgresql/root.crl":    ca.revoke(t, 2),
 	} {
 		path := filepath.Join(home, name)
 		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o700))
@@ -241,7 +258,8 @@ func TestSameAsPsql(t *testing.T) {
 	}
 
 	t.Run("bench names the server that has answered", func(t *testing.T) {
-		out, err := seqdserver.Cmd(t.Context(), "bench", "--rounds=1", "--duration=10ms", "--cache=1", "--clients=1", "--session=long", "--json=-",
+		out, err := seqdserver.Cmd(t.Context(), "bench", "--rounds=1", "--duration=10ms",
+			"--cache=1", "--clients=1", "--session=long", "--json=-",
 			words.Replace("host=127.0.0.1,127.0.0.1 port={down},{A} user=postgres")).Output()
 		must.OK(t, err)
 

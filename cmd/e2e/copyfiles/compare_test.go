@@ -96,7 +96,9 @@ func firstDifference(want, got []string) string {
 }
 
 func connect(t *testing.T, addr string) *wireclient.Conn {
-	c, _, err := wireclient.Connect(addr, map[string]string{"user": "postgres", "database": "postgres", "client_encoding": "UTF8"})
+	c, _, err := wireclient.Connect(addr, map[string]string{
+		"user": "postgres", "database": "postgres", "client_encoding": "UTF8",
+	})
 	must.OK(t, err)
 	t.Cleanup(c.Terminate)
 
@@ -110,7 +112,9 @@ func connect(t *testing.T, addr string) *wireclient.Conn {
 // messages returns the messages that load the file, read the result, and undo the changes.
 func (f *file) messages() []pgproto3.FrontendMessage {
 	list := []pgproto3.FrontendMessage{
-		&pgproto3.Query{String: "BEGIN; SELECT setval('counter', 1, false); SET LOCAL client_encoding = '" + f.client + "'"},
+		&pgproto3.Query{
+			String: "BEGIN; SELECT setval('counter', 1, false); SET LOCAL client_encoding = '" + f.client + "'",
+		},
 		&pgproto3.Query{String: f.copyFrom},
 	}
 	for _, part := range f.parts {
@@ -158,5 +162,6 @@ func exchange(t *testing.T, c *wireclient.Conn, messages ...pgproto3.FrontendMes
 }
 
 func describe(e *pgproto3.ErrorResponse) string {
-	return fmt.Sprintf("%s %s %q detail %q hint %q context %q position %d", e.Severity, e.Code, e.Message, e.Detail, e.Hint, e.Where, e.Position)
+	return fmt.Sprintf("%s %s %q detail %q hint %q context %q position %d",
+		e.Severity, e.Code, e.Message, e.Detail, e.Hint, e.Where, e.Position)
 }

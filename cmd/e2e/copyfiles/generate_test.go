@@ -31,12 +31,16 @@ var characters = map[string][]string{
 	"GB18030": {"\x81\x5c", "\x81\x7c", "\x81\x30\x81\x30", "\x94\x39\xfc\x36"},
 }
 
-var encodings = []string{"UTF8", "LATIN1", "WIN1252", "KOI8R", "EUC_JP", "EUC_KR", "EUC_CN", "SJIS", "SJIS", "BIG5", "GBK", "UHC", "GB18030"}
+var encodings = []string{
+	"UTF8", "LATIN1", "WIN1252", "KOI8R", "EUC_JP", "EUC_KR", "EUC_CN", "SJIS", "SJIS", "BIG5", "GBK", "UHC", "GB18030",
+}
 
 // damage lists the byte sequences that are inserted at random positions.
 var damage = []string{
-	"\n", "\r", "\r\n", "\n\r", "\\", "\\.", "\\.\n", "\\.\r", "\\.\r\n", "\n\\.\n", "\\. ", "\\\n", "\\\r", "\"", "'", "\t", ",", "|",
-	"\x00", "\xff", "\xc3", "\x81", "\x8e", "\x8f", "\xe2\x82", "\xed\xa0\x80", "\xc0\x80", "\xf0\x9f", "\x1a", "\\0", "\\377", "\\xc3",
+	"\n", "\r", "\r\n", "\n\r", "\\", "\\.", "\\.\n", "\\.\r", "\\.\r\n", "\n\\.\n",
+	"\\. ", "\\\n", "\\\r", "\"", "'", "\t", ",", "|",
+	"\x00", "\xff", "\xc3", "\x81", "\x8e", "\x8f", "\xe2\x82", "\xed\xa0\x80", "\xc0\x80",
+	"\xf0\x9f", "\x1a", "\\0", "\\377", "\\xc3",
 }
 
 type generator struct {
@@ -209,7 +213,8 @@ func (g *generator) field(value string) string {
 	}
 
 	if g.format == "text" {
-		pairs = append(pairs, `\`, `\\`, "\n", g.pick(`\n`, "\\\n", `\012`), "\r", g.pick(`\r`, "\\\r", `\xD`), g.delimiter, `\`+g.delimiter)
+		pairs = append(pairs, `\`, `\\`, "\n", g.pick(`\n`, "\\\n", `\012`), "\r",
+			g.pick(`\r`, "\\\r", `\xD`), g.delimiter, `\`+g.delimiter)
 		value = strings.NewReplacer(pairs...).Replace(value)
 		if g.oneIn(10) {
 			value += g.pick(`\b`, `\v`, `\x`, `\xg`, `\x414`, `\1011`, `\501`, `\8`, `\303\251`, `\xC3\xa9`, `\N`, `\q`)

@@ -41,9 +41,11 @@ CREATE TABLE site (id bigint GENERATED ALWAYS AS IDENTITY (INCREMENT 2) PRIMARY 
 INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
 
 	p.expectFindings("advisory interleaved hilo_seq", "advisory pooled pooled_seq")
-	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "advisory  interleaved: public.hilo_seq returns 91 next", "advisory  pooled: public.pooled_seq")
+	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "advisory  interleaved: public.hilo_seq returns 91 next",
+		"advisory  pooled: public.pooled_seq")
 	out := p.doctor(0, "--prometheus")
-	if !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) || regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
+	if !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) ||
+		regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
 		p.Errorf("want two advisory notes that do not count as findings:\n%s", out)
 	}
 
@@ -117,9 +119,12 @@ CREATE TABLE tiny (id int GENERATED ALWAYS AS IDENTITY (START 2147483600))`)
 		p.Fatal("the insert has succeeded")
 	}
 
-	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq", "critical rejected full_parts_id_seq",
-		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq", "advisory rejected no_parts_id_seq", "advisory rejected half_id_seq")
-	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check", "returns 1000 after as few as 9 more inserts")
+	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq",
+		"critical rejected full_parts_id_seq",
+		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq",
+		"advisory rejected no_parts_id_seq", "advisory rejected half_id_seq")
+	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check",
+		"returns 1000 after as few as 9 more inserts")
 	p.conn.Exec(`ALTER TABLE negative DROP CONSTRAINT negative_id_check; SELECT setval('typed_seq', 1);
 CREATE TABLE full_2 PARTITION OF full_parts DEFAULT`)
 	p.doctor(0)
@@ -141,7 +146,9 @@ END LOOP; END $$;
 INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHERE hashint4(id) % 50 <> 0`)
 
 	p.expectFindings("advisory cache short_id_seq")
-	p.contains(p.doctor(0), "advisory  cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 values of each cache", "CACHE 1;")
+	p.contains(p.doctor(0),
+		"advisory  cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 values of each cache",
+		"CACHE 1;")
 	p.conn.Exec("SELECT setval('short_id_seq', 1700000000)")
 	p.contains(p.doctor(1), "note      ends: public.short_id_seq", "advisory  cache: ")
 	p.conn.Exec("INSERT INTO short OVERRIDING SYSTEM VALUE SELECT generate_series(500000001, 1700000000, 100000000)")
@@ -163,15 +170,16 @@ SELECT setval('pruned_id_seq', 2100000000); INSERT INTO pruned DEFAULT VALUES;
 CREATE TABLE young (id serial PRIMARY KEY); SELECT setval('young_id_seq', 1000000000)`)
 
 	out := p.doctor(1, "--fix", "--yes", "--include", "behind,pooled,interleaved,cache")
-	p.contains(out, "only 3 of them in public.queue.id", "which gives it 2147482997 values", "existing ID 2147483000", "a restart reuses IDs",
-		"only 164 of them in public.upserts.id", "have to renumber")
+	p.contains(out, "only 3 of them in public.queue.id", "which gives it 2147482997 values",
+		"existing ID 2147483000", "a restart reuses IDs", "only 164 of them in public.upserts.id", "have to renumber")
 
 	if n := strings.Count(out, "sparse: "); n != 5 || strings.Contains(out, "pruned_id_seq RESTART") {
 		p.Errorf("%d notes, want 5, and no restart outside the partitions:\n%s", n, out)
 	}
 
 	p.expect("SELECT last_value FROM queue_id_seq", "2147483647")
-	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).FindAllString(unwrapped(out), -1) {
+	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).
+		FindAllString(unwrapped(out), -1) {
 		p.conn.Exec(restart)
 	}
 

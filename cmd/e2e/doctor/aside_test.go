@@ -10,8 +10,10 @@ CREATE TABLE scratch (n int PRIMARY KEY DEFAULT nextval('invoices_id_seq')); INS
 CREATE TABLE alone (n int PRIMARY KEY DEFAULT nextval('free')); INSERT INTO alone VALUES (1), (9000);
 ALTER TABLE copy OWNER TO analyst; ALTER TABLE scratch OWNER TO analyst; ALTER TABLE alone OWNER TO analyst`)
 
-	p.contains(p.doctor(1, "--notes", "--fix", "--yes", "--include", "behind,unowned"), "note      ignored: public.copy.id is treated as a copy",
-		"warning   behind: public.invoices_id_seq", "critical  denied: analyst has INSERT on public.alone", "No fix is offered")
+	p.contains(p.doctor(1, "--notes", "--fix", "--yes", "--include", "behind,unowned"),
+		"note      ignored: public.copy.id is treated as a copy",
+		"warning   behind: public.invoices_id_seq", "critical  denied: analyst has INSERT on public.alone",
+		"No fix is offered")
 	p.expect("SELECT bool_or(has_sequence_privilege('analyst', seqrelid, 'USAGE')) FROM pg_sequence", "false")
 	p.expect("nextval('invoices_id_seq') + nextval('free')", "2")
 }
@@ -36,7 +38,8 @@ CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
 	}
 
 	p.expect("ARRAY[nextval('holder_id_seq'), nextval('negative_id_seq')]", "{1000001,-4999}")
-	p.expect("SELECT atttypid::regtype FROM pg_attribute WHERE attrelid = 'filling'::regclass AND attnum = 1", "integer")
+	p.expect("SELECT atttypid::regtype FROM pg_attribute WHERE attrelid = 'filling'::regclass AND attnum = 1",
+		"integer")
 	p.contains(p.doctor(2, "--widen", "live_id_seq"), "no smallint or integer column that is in use")
 
 	p.conn.Exec("ALTER TABLE computed ENABLE ROW LEVEL SECURITY")
@@ -47,7 +50,8 @@ CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
 // does not change the exit status.
 func testUncompared(p testDatabase) {
 	p.conn.Exec(`CREATE TABLE fine (id serial PRIMARY KEY); CREATE TABLE codes (code text); CREATE SEQUENCE owned OWNED BY codes.code`)
-	p.contains(p.doctor(0), "Not checked for duplicates, because seqd cannot find their values in the tables: public.owned\n")
+	p.contains(p.doctor(0),
+		"Not checked for duplicates, because seqd cannot find their values in the tables: public.owned\n")
 	p.conn.Exec("CREATE SEQUENCE loose; CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (1)")
 	p.contains(p.doctor(0, "--fail-on", "warning"), "in the tables: public.loose, public.owned\n")
 	p.contains(p.doctor(0, "--skip", "unowned", "--json"), `"uncompared": [`, `"public.loose"`)

@@ -48,7 +48,10 @@ func TestHostileOwner(t *testing.T) {
 	newest := sorted[len(sorted)-1]
 	for _, version := range slices.Compact([]string{sorted[0], newest}) {
 		t.Run(version, func(t *testing.T) {
-			pg := pgserver.ForTest(t, pgserver.Options{Bin: versions[version], Settings: map[string]string{"log_min_messages": "log", "autovacuum": "off"}})
+			pg := pgserver.ForTest(t, pgserver.Options{
+				Bin:      versions[version],
+				Settings: map[string]string{"log_min_messages": "log", "autovacuum": "off"},
+			})
 			admin := sqltest.Connect(t, pg.DSN("postgres"))
 			admin.Exec(`CREATE ROLE tenant LOGIN; CREATE ROLE "u` + hostileSuffix + `" LOGIN`)
 			h := hostileServer{pg: pg, copy: pg.DSN("copy"), ids: ids.DSN()}
@@ -163,7 +166,8 @@ func (h hostileServer) printedSQL(report string) {
 }
 
 func (h hostileServer) fixes() {
-	h.contains(h.run("doctor", "--fix", "--yes", "--include", "ends,shared,behind", h.dsn), "does not change this table as a superuser")
+	h.contains(h.run("doctor", "--fix", "--yes", "--include", "ends,shared,behind", h.dsn),
+		"does not change this table as a superuser")
 	h.expect("SELECT last_value FROM public.busy_id_seq", "30001")
 }
 
@@ -194,8 +198,17 @@ func (h hostileServer) cast() {
 
 	db, err := pginspect.Read(h.Context(), conn)
 	must.OK(h, err)
-	s := db.Sequences[slices.IndexFunc(db.Sequences, func(s *pginspect.Sequence) bool { return s.Name == "casted_id_seq" })]
-	search := &pginspect.NewestSearch{Sequence: s, Column: s.Columns[0], From: 1, To: 9, Fields: []pginspect.Field{{Name: `v"\`}}, Limit: 1}
+	s := db.Sequences[slices.IndexFunc(db.Sequences, func(s *pginspect.Sequence) bool {
+		return s.Name == "casted_id_seq"
+	})]
+	search := &pginspect.NewestSearch{
+		Sequence: s,
+		Column:   s.Columns[0],
+		From:     1,
+		To:       9,
+		Fields:   []pginspect.Field{{Name: `v"\`}},
+		Limit:    1,
+	}
 	db.Unread = nil
 	must.OK(h, db.ReadNewest(h.Context(), conn, []*pginspect.NewestSearch{search}, 1<<20))
 	h.contains(fmt.Sprint(db.Unread), "could run function evil.show")
@@ -212,8 +225,16 @@ func (h hostileServer) changedWhileWaiting() {
 		columns []string
 		change  string
 	}{
-		{"TABLE public.late (id int)", []string{"id"}, "LOCK public.late; CREATE INDEX ON public.late (id) WHERE id > evil.mark('late index')"},
-		{"SEQUENCE public.late", nil, "DROP SEQUENCE public.late; CREATE VIEW public.late AS SELECT evil.mark('late view')"},
+		{
+			"TABLE public.late (id int)",
+			[]string{"id"},
+			"LOCK public.late; CREATE INDEX ON public.late (id) WHERE id > evil.mark('late index')",
+		},
+		{
+			"SEQUENCE public.late",
+			nil,
+			"DROP SEQUENCE public.late; CREATE VIEW public.late AS SELECT evil.mark('late view')",
+		},
 	} {
 		h.conn.Exec("DROP TABLE IF EXISTS public.late; CREATE " + c.create)
 		r := &pgclient.Relation{Schema: "public", Name: "late", Columns: c.columns}
@@ -222,11 +243,16 @@ func (h hostileServer) changedWhileWaiting() {
 		done := make(chan error, 1)
 
 		go func() {
-			done <- conn.Batch(h.Context(), time.Minute, []pgclient.Query{{SQL: "SELECT max(late::text) FROM public.late", Reads: r}},
+			done <- conn.Batch(h.Context(), time.Minute, []pgclient.Query{{
+				SQL:   "SELECT max(late::text) FROM public.late",
+				Reads: r,
+			}},
 				func(_ int, row pgclient.Row) error { return row.Scan(new(*string)) })
 		}()
 
-		sqltest.Eventually(h, "the query waits", func() bool { return h.value("EXISTS (SELECT FROM pg_locks WHERE NOT granted)") == "true" })
+		sqltest.Eventually(h, "the query waits", func() bool {
+			return h.value("EXISTS (SELECT FROM pg_locks WHERE NOT granted)") == "true"
+		})
 		h.conn.Exec("COMMIT")
 		if err := <-done; !errors.Is(err, pgclient.ErrChanged) {
 			h.Errorf("after %s: got %v, want ErrChanged", c.change, err)

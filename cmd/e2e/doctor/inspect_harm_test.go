@@ -64,11 +64,15 @@ func TestInspectSmallLockTable(t *testing.T) {
 	t.Parallel()
 
 	pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
-		"max_locks_per_transaction": "10", "max_connections": "5", "superuser_reserved_connections": "0", "autovacuum": "off",
+		"max_locks_per_transaction":      "10",
+		"max_connections":                "5",
+		"superuser_reserved_connections": "0",
+		"autovacuum":                     "off",
 	}})
 
 	d := inspect(t, pg.DSN("postgres"))
-	d.admin.Exec(`CREATE TABLE t (id bigserial, day int) PARTITION BY LIST (day)` + strings.Repeat("; CREATE INDEX ON t (id)", 5))
+	d.admin.Exec(`CREATE TABLE t (id bigserial, day int) PARTITION BY LIST (day)` +
+		strings.Repeat("; CREATE INDEX ON t (id)", 5))
 
 	d.admin.Exec(`DO $$ BEGIN FOR i IN 1..300 LOOP
   EXECUTE format('CREATE TABLE t%s PARTITION OF t FOR VALUES IN (%1$s); INSERT INTO t%1$s VALUES (%1$s, %1$s);

@@ -87,12 +87,22 @@ func TestInspect(t *testing.T) {
 	t.Parallel()
 
 	everywhere := map[string]func(inspectedDatabase){
-		"holders": inspectHolders, "increments": inspectIncrements, "renames": inspectRenames, "locked": inspectLocked,
-		"functions": inspectFunctions, "gaps": inspectRows, "retired": inspectRetired, "trust": inspectTrust, "moving": inspectMoving,
+		"holders":    inspectHolders,
+		"increments": inspectIncrements,
+		"renames":    inspectRenames,
+		"locked":     inspectLocked,
+		"functions":  inspectFunctions,
+		"gaps":       inspectRows,
+		"retired":    inspectRetired,
+		"trust":      inspectTrust,
+		"moving":     inspectMoving,
 	}
 
 	t.Run("postgres", func(t *testing.T) {
-		pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{"max_prepared_transactions": "1", "autovacuum": "off"}})
+		pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
+			"max_prepared_transactions": "1",
+			"autovacuum":                "off",
+		}})
 		inspectEach(t, pg.DSN, everywhere)
 		if strings.Contains(pg.Log(), "lock timeout") {
 			t.Errorf("a query waited for a lock:\n%s", pg.Log())
@@ -218,7 +228,8 @@ DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VAL
 	d.expect(append(got, fmt.Sprint(db.Unread)),
 		"b_id_seq 10", "a_id_seq 20", "moved.c_id_seq 30", "[gone_id_seq: the sequence was dropped by another session]")
 	d.expect(d.ahead(forConflicts, 0),
-		"b.id furthest 15 collides 15..15", "a.id furthest 25 collides 25..25", "moved.c.id furthest 35 collides 35..35")
+		"b.id furthest 15 collides 15..15", "a.id furthest 25 collides 25..25",
+		"moved.c.id furthest 35 collides 35..35")
 }
 
 // inspectMoving reads a sequence while another session moves it from block to block, as seqd feed does.
@@ -229,7 +240,8 @@ func inspectMoving(d inspectedDatabase) {
 	go func() {
 		var err error
 		for first := 11; first < 1000 && err == nil; first += 10 {
-			err = mover.TryExec(fmt.Sprintf("SELECT pg_sleep(0.002); ALTER SEQUENCE s MINVALUE %d MAXVALUE %d START %[1]d RESTART", first, first+9))
+			err = mover.TryExec(fmt.Sprintf(
+				"SELECT pg_sleep(0.002); ALTER SEQUENCE s MINVALUE %d MAXVALUE %d START %[1]d RESTART", first, first+9))
 		}
 		moved <- err
 	}()
@@ -239,7 +251,8 @@ func inspectMoving(d inspectedDatabase) {
 		db, err := pginspect.ReadSequences(d.Context(), d.conn)
 		must.OK(d, err)
 		if s := db.Sequences[0]; (s.Read && s.Last != s.Start) || (!s.Read && (last || len(db.Unread) != 1)) {
-			d.Errorf("the block %d to %d has the position %d; read: %t; unread: %v", s.Min, s.Max, s.Last, s.Read, db.Unread)
+			d.Errorf("the block %d to %d has the position %d; read: %t; unread: %v",
+				s.Min, s.Max, s.Last, s.Read, db.Unread)
 		}
 	}
 
@@ -295,7 +308,8 @@ CREATE ROLE parent_only LOGIN; GRANT SELECT ON t, t_id_seq, u_id_seq TO parent_o
 
 	d.admin.Exec("BEGIN; REINDEX INDEX t2_id_idx")
 	defer d.admin.Exec("ROLLBACK")
-	d.expect(d.ahead(d.read(), page), "t.id furthest 5 collides 5..5", "t.id: partition t2: the table is locked by another session")
+	d.expect(d.ahead(d.read(), page), "t.id furthest 5 collides 5..5",
+		"t.id: partition t2: the table is locked by another session")
 }
 
 func inspectBlockers(d inspectedDatabase) {

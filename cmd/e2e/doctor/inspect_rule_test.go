@@ -21,9 +21,12 @@ CREATE TABLE t (a key UNIQUE, b int UNIQUE DEFAULT next_of('b'), c text UNIQUE D
 ALTER SEQUENCE e_seq OWNED BY t.e; INSERT INTO t VALUES (1, 2, 'C-3', 4, 5)`)
 
 	db := d.read()
-	d.expect(holders(db), "a: t.a, 2147483647 in t.a", "b: t.b, 2147483647 in t.b", "c: t.c", "d:", "e_seq: t.e, 2147483647 in t.e", "f:")
-	d.expect(d.ahead(db, 1<<20), "t.a furthest 1 collides 1..1", "t.b furthest 2 collides 2..2", "t.c furthest 3 collides 3..3", "t.e furthest 5 collides 5..5")
-	d.expect([]string{db.Sequences[3].Columns[0].WhyNotSearchable()}, "seqd cannot derive the sequence's values from the results of the function mixed")
+	d.expect(holders(db), "a: t.a, 2147483647 in t.a", "b: t.b, 2147483647 in t.b",
+		"c: t.c", "d:", "e_seq: t.e, 2147483647 in t.e", "f:")
+	d.expect(d.ahead(db, 1<<20), "t.a furthest 1 collides 1..1", "t.b furthest 2 collides 2..2",
+		"t.c furthest 3 collides 3..3", "t.e furthest 5 collides 5..5")
+	d.expect([]string{db.Sequences[3].Columns[0].WhyNotSearchable()},
+		"seqd cannot derive the sequence's values from the results of the function mixed")
 }
 
 // rows describes the result of ReadRows for each sequence.
@@ -108,7 +111,8 @@ func inspectRetired(d inspectedDatabase) {
 	} {
 		d.admin.Exec(fmt.Sprintf(`CREATE SEQUENCE %[1]s; SELECT setval('%[1]s', %[3]s);
 CREATE TABLE %[1]s_narrow (id int UNIQUE DEFAULT nextval('%[1]s')); CREATE TABLE %[1]s_wide (id bigint UNIQUE DEFAULT nextval('%[1]s'));
-ALTER SEQUENCE %[1]s OWNED BY %[1]s_%[2]s.id; INSERT INTO %[1]s_narrow VALUES (%[4]s); INSERT INTO %[1]s_wide VALUES (%[5]s)`, c[0], c[1], c[2], c[3], c[4]))
+ALTER SEQUENCE %[1]s OWNED BY %[1]s_%[2]s.id; INSERT INTO %[1]s_narrow VALUES (%[4]s); INSERT INTO %[1]s_wide VALUES (%[5]s)`,
+			c[0], c[1], c[2], c[3], c[4]))
 	}
 
 	d.admin.Exec(`CREATE TABLE f (id bigserial); CREATE TABLE f_label (id text DEFAULT lpad(nextval('f_id_seq')::text, 3, '0'));
@@ -125,7 +129,11 @@ func inspectTrust(d inspectedDatabase) {
 		{"a_copy", "total int", ""},
 		{"b_scratch", "other int", ""},
 		{"c_granted", "total int", "GRANT USAGE ON SEQUENCE c_granted_id_seq TO analyst"},
-		{"d_in_use", "total int", "GRANT USAGE ON SEQUENCE d_in_use_id_seq TO service; GRANT INSERT ON d_in_use_2 TO service"},
+		{
+			"d_in_use",
+			"total int",
+			"GRANT USAGE ON SEQUENCE d_in_use_id_seq TO service; GRANT INSERT ON d_in_use_2 TO service",
+		},
 	} {
 		d.admin.Exec(fmt.Sprintf(`CREATE TABLE %[1]s (id bigserial PRIMARY KEY, total int); INSERT INTO %[1]s VALUES (2);
 CREATE TABLE %[1]s_2 (id int PRIMARY KEY DEFAULT nextval('%[1]s_id_seq'), %[2]s); INSERT INTO %[1]s_2 VALUES (1), (9);
@@ -133,7 +141,8 @@ ALTER TABLE %[1]s_2 OWNER TO analyst; %[3]s`, c[0], c[1], c[2]))
 	}
 
 	db := d.read()
-	d.expect(d.asides(db), "a_copy_id_seq: 9e+18 9e+18 a_copy_2.id (copy)", "b_scratch_id_seq: 9e+18 9e+18 b_scratch_2.id",
-		"c_granted_id_seq: 2e+09 9e+18", "d_in_use_id_seq: 2e+09 9e+18")
-	d.expect(d.rows(db, true), "a_copy_id_seq: near 2", "b_scratch_id_seq: near 2 untrusted 9", "c_granted_id_seq: near 9", "d_in_use_id_seq: near 2 untrusted 9")
+	d.expect(d.asides(db), "a_copy_id_seq: 9e+18 9e+18 a_copy_2.id (copy)",
+		"b_scratch_id_seq: 9e+18 9e+18 b_scratch_2.id", "c_granted_id_seq: 2e+09 9e+18", "d_in_use_id_seq: 2e+09 9e+18")
+	d.expect(d.rows(db, true), "a_copy_id_seq: near 2", "b_scratch_id_seq: near 2 untrusted 9",
+		"c_granted_id_seq: near 9", "d_in_use_id_seq: near 2 untrusted 9")
 }

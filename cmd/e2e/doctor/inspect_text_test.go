@@ -45,7 +45,8 @@ func TestInspectText(t *testing.T) {
 				db := d.read()
 				a, b := db.Sequences[0], db.Sequences[1]
 				if a.Read || !b.Read || b.Comment != "€" || len(db.Unread) != 1 {
-					t.Errorf("a comment that Unicode cannot represent must affect only its sequence: %+v, %+v, %v", a, b, db.Unread)
+					t.Errorf("a comment that Unicode cannot represent must affect only its sequence: %+v, %+v, %v",
+						a, b, db.Unread)
 				}
 			})
 
@@ -62,7 +63,8 @@ func TestInspectText(t *testing.T) {
 
 // inspectKeywords checks that Identifier quotes every keyword that the server quotes.
 func inspectKeywords(d inspectedDatabase) {
-	words := sqltest.Value[[]string](d.admin, "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word")
+	words := sqltest.Value[[]string](d.admin,
+		"SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word")
 
 	for _, word := range words {
 		if pgsql.Identifier(word).String() == word {
@@ -73,7 +75,8 @@ func inspectKeywords(d inspectedDatabase) {
 
 // newEncoded creates a database in which the test's own connection uses the database's encoding.
 func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspectedDatabase {
-	sqltest.Connect(t, pg.DSN("postgres")).Exec(fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
+	sqltest.Connect(t, pg.DSN("postgres")).
+		Exec(fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
 	d := inspect(t, pg.DSN(encoding))
 	d.admin.Exec("SET client_encoding = '" + encoding + "'")
 	return d

@@ -97,7 +97,8 @@ CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]
 	}
 
 	out := p.doctor(1, "--notes")
-	if strings.Count(out, "\n") > 12*each+12 || strings.Count(unwrapped(out), "inserts fail") != 2 || strings.Count(out, "Risk:") != 1 || strings.Count(out, "-- BEGIN") != each {
+	if strings.Count(out, "\n") > 12*each+12 || strings.Count(unwrapped(out), "inserts fail") != 2 ||
+		strings.Count(out, "Risk:") != 1 || strings.Count(out, "-- BEGIN") != each {
 		p.Errorf("want two explanations, one risk, and only the facts and the SQL of each finding:\n%s", out)
 	}
 	if long := regexp.MustCompile(`.{131}`).FindString(out); long != "" {

@@ -70,7 +70,8 @@ func mostly[T any](r *rand.Rand, n int, usual T, others ...T) T {
 func newRandomTable(r *rand.Rand, name string) randomTable {
 	sign := mostly[int64](r, 6, 1, -1)
 	step := sign * mostly[int64](r, 2, 1, 2, 3, 10, 10, 19, 20, 50)
-	last := sign * mostly(r, 5, 1+r.Int64N(3000), 1, 32767-r.Int64N(300), 1<<31-1-r.Int64N(3000), -r.Int64N(200), -1<<31-r.Int64N(200))
+	last := sign * mostly(r, 5, 1+r.Int64N(3000), 1, 32767-r.Int64N(300), 1<<31-1-r.Int64N(3000),
+		-r.Int64N(200), -1<<31-r.Int64N(200))
 	near := func() int64 { return last + step*(r.Int64N(160)-40) }
 	start := mostly(r, 6, min(sign*last, 1)*sign, last)
 	end := sign * mostly(r, 6, 1<<62, max(sign*near(), sign*last+1), sign*last+100_000)
@@ -99,7 +100,8 @@ func newRandomTable(r *rand.Rand, name string) randomTable {
 		}
 	}
 
-	sql := []string{fmt.Sprintf("CREATE DOMAIN %s_domain AS bigint CHECK (VALUE %s %d)", name, pick(r, "<", ">="), near())}
+	sql := []string{fmt.Sprintf("CREATE DOMAIN %s_domain AS bigint CHECK (VALUE %s %d)",
+		name, pick(r, "<", ">="), near())}
 	var owned []string
 	if column == "" {
 		column = kind + " DEFAULT " + value
@@ -115,7 +117,9 @@ func newRandomTable(r *rand.Rand, name string) randomTable {
 			from = last - sign*60 + step*(r.Int64N(3)-1)
 		}
 		to := from + sign*pick(r, 0, 3, 60, 60+r.Int64N(300))
-		sql = append(sql, fmt.Sprintf("SELECT count(try_insert('%s', (%s)::text)) FROM generate_series(%d::bigint, %d, %d) v", name, stored, from, to, sign*every))
+		sql = append(sql,
+			fmt.Sprintf("SELECT count(try_insert('%s', (%s)::text)) FROM generate_series(%d::bigint, %d, %d) v",
+				name, stored, from, to, sign*every))
 	}
 
 	sql = append(sql, fmt.Sprintf("SELECT setval('%s_seq', %d, %t)", name, last, r.IntN(4) > 0))
@@ -131,15 +135,18 @@ func newRandomTable(r *rand.Rand, name string) randomTable {
 // close to the position of the sequence.
 func tableSQL(r *rand.Rand, name, column string, numeric bool, near func() int64) []string {
 	sql := []string{fmt.Sprintf("CREATE TABLE %s (id %s, open boolean DEFAULT true)", name, column)}
-	key := mostly(r, 3, "ADD PRIMARY KEY (id)", "ADD UNIQUE (id, open)", "ADD UNIQUE (open, id)", "ADD EXCLUDE (id WITH =)", "partial", "expression")
+	key := mostly(r, 3, "ADD PRIMARY KEY (id)", "ADD UNIQUE (id, open)", "ADD UNIQUE (open, id)",
+		"ADD EXCLUDE (id WITH =)", "partial", "expression")
 	switch limit := mostly(r, 5, "", "check", "partitions"); {
 	case !numeric:
 	case limit == "check":
-		sql = append(sql, fmt.Sprintf("ALTER TABLE %s ADD CHECK (id %s %d)", name, pick(r, "<", "<=", ">", ">="), near()))
+		sql = append(sql, fmt.Sprintf("ALTER TABLE %s ADD CHECK (id %s %d)",
+			name, pick(r, "<", "<=", ">", ">="), near()))
 	case limit == "partitions" && strings.HasPrefix(column, "bigint"):
 		key = "ADD PRIMARY KEY (id)"
 		sql[0] += " PARTITION BY RANGE (id)"
-		sql = append(sql, fmt.Sprintf("CREATE TABLE %s_1 PARTITION OF %[1]s FOR VALUES "+pick(r, "FROM (MINVALUE) TO (%d)", "FROM (%d) TO (MAXVALUE)"), name, near()))
+		sql = append(sql, fmt.Sprintf("CREATE TABLE %s_1 PARTITION OF %[1]s FOR VALUES "+
+			pick(r, "FROM (MINVALUE) TO (%d)", "FROM (%d) TO (MAXVALUE)"), name, near()))
 	}
 
 	switch key {
@@ -247,7 +254,9 @@ func (p testDatabase) judgeFindings(all []randomTable, verdicts map[string]int) 
 			return slices.Contains([]string{"denied", "wider", "narrower", "cache", "sparse"}, f.Kind)
 		})
 
-		certain := slices.IndexFunc(own, func(f finding) bool { return f.Level == "critical" && (f.Kind == "rejected" || f.Kind == "behind") })
+		certain := slices.IndexFunc(own, func(f finding) bool {
+			return f.Level == "critical" && (f.Kind == "rejected" || f.Kind == "behind")
+		})
 		if len(own) == 0 {
 			verdicts["healthy"]++
 			if failure := p.failure(s, s.styles...); failure != "" {

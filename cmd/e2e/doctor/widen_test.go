@@ -25,8 +25,10 @@ CREATE INDEX digit ON orders ((id % 10)); ALTER INDEX digit ALTER COLUMN 1 SET S
 
 	before := p.value(definitions)
 	script := p.doctor(0, "--widen", "orders_id_seq")
-	p.contains(script, `Obstacle: The trigger "zzü" on public.orders is affected`, "Obstacle: The trigger skip on public.orders can fire",
-		"Obstacle: The rule keep", "Obstacle: The constraint large", "index digit does not inherit its statistics target")
+	p.contains(script, `Obstacle: The trigger "zzü" on public.orders is affected`,
+		"Obstacle: The trigger skip on public.orders can fire",
+		"Obstacle: The rule keep", "Obstacle: The constraint large",
+		"index digit does not inherit its statistics target")
 	p.fails(strings.Replace(script, "RAISE 'edit", "RAISE NOTICE 'edit", 1), "ERROR:  step 2 makes no progress")
 	p.conn.Exec("INSERT INTO orders (n) VALUES (6)")
 	_, undo, _ := strings.Cut(script, "without the leading dashes:")
@@ -39,7 +41,8 @@ func testWidenLaterObjects(p testDatabase) {
 	p.conn.Exec(`CREATE SCHEMA "Sales"; CREATE TABLE "Sales"."Order" (id serial PRIMARY KEY); CREATE TABLE item (o int REFERENCES "Sales"."Order")`)
 	script := p.doctor(0, "--widen", `"Sales"."Order_id_seq"`)
 	p.conn.Exec("CREATE UNIQUE INDEX later ON item (o); ALTER TABLE item ADD CONSTRAINT positive CHECK (o > 0), ALTER o SET NOT NULL")
-	p.fails(script, "step 4 would drop objects that were added to public.item.o", "index public.later", "positive on public.item", "NOT NULL")
+	p.fails(script, "step 4 would drop objects that were added to public.item.o",
+		"index public.later", "positive on public.item", "NOT NULL")
 	p.expect("to_regclass('later')", "later")
 }
 
@@ -50,7 +53,8 @@ CREATE SEQUENCE b; CREATE TABLE narrow (id int DEFAULT nextval('b')::int);
 CREATE SEQUENCE c AS int; CREATE TABLE label (id text DEFAULT 'A' || nextval('c')::int);
 SELECT setval(s, 2147483647) FROM unnest('{a,b,c}'::regclass[]) s`)
 
-	p.contains(p.doctor(1, "--fix", "--yes", "--include", "ends", "--fail-on", "critical"), "Remove the cast to integer or smallint from the default of public.label.id")
+	p.contains(p.doctor(1, "--fix", "--yes", "--include", "ends", "--fail-on", "critical"),
+		"Remove the cast to integer or smallint from the default of public.label.id")
 	p.conn.Exec("INSERT INTO wide DEFAULT VALUES; INSERT INTO narrow DEFAULT VALUES; DROP TABLE label; DROP SEQUENCE c")
 	p.doctor(0, "--fail-on", "warning")
 }

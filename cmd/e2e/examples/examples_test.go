@@ -54,7 +54,8 @@ func TestExamples(t *testing.T) {
 	}))
 
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(path.Base(strings.Replace(file, "docs/README", "index", 1)), ".md"), func(t *testing.T) {
+		t.Run(strings.TrimSuffix(path.Base(strings.Replace(file, "docs/README", "index", 1)),
+			".md"), func(t *testing.T) {
 			t.Parallel()
 			p := load(t, file)
 			account(t, file, p)
@@ -125,14 +126,17 @@ func followInNamespaces(t *testing.T, file string) {
 	defer cancel()
 
 	isolated := func(args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(ctx, "unshare", append([]string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-			"sh", "-c", isolate, "sh", dir, cache}, args...)...)
+		cmd := exec.CommandContext(ctx, "unshare", append([]string{
+			"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+			"sh", "-c", isolate, "sh", dir, cache,
+		}, args...)...)
 		proc.DiesWithParent(cmd, syscall.SIGKILL)
 		return cmd
 	}
 
 	if out, err := isolated("true").CombinedOutput(); err != nil {
-		testskip.Missing(t, testskip.Root, fmt.Errorf("cannot create namespaces, which needs root, unshare and ip: %w: %s", err, out))
+		testskip.Missing(t, testskip.Root,
+			fmt.Errorf("cannot create namespaces, which needs root, unshare and ip: %w: %s", err, out))
 	}
 
 	cmd := isolated(self, "-test.run=^TestExamples$", "-test.v")
@@ -198,7 +202,11 @@ func TestNotesMustFitThePage(t *testing.T) {
 }
 
 func TestFalseClaimsAreRejected(t *testing.T) {
-	for _, claim := range [][3]string{{"TestNothing", "README.md", ""}, {"TestExamples", "other.md", ""}, {"TestExamples", "README.md", "Other"}} {
+	for _, claim := range [][3]string{
+		{"TestNothing", "README.md", ""},
+		{"TestExamples", "other.md", ""},
+		{"TestExamples", "README.md", "Other"},
+	} {
 		if checkClaim(claim[0], claim[1], claim[2]) == nil {
 			t.Errorf("the claim %q was accepted", claim)
 		}

@@ -115,9 +115,12 @@ func parsePage(markdown, notes string) (*page, error) {
 		switch {
 		case !b.runs():
 		case !slices.Contains([]string{"sh", "sql", "text", ""}, b.language):
-			problems = append(problems, fmt.Errorf("line %d: no test runs this %s block; add tested-by or cannot-run to the notes", b.line, b.language))
+			problems = append(problems,
+				fmt.Errorf("line %d: no test runs this %s block; add tested-by or cannot-run to the notes",
+					b.line, b.language))
 		case b.language == "sh" && sudo.MatchString(b.text):
-			problems = append(problems, fmt.Errorf("line %d: this test does not run sudo; add replace, tested-by or cannot-run to the notes", b.line))
+			problems = append(problems, fmt.Errorf(
+				"line %d: this test does not run sudo; add replace, tested-by or cannot-run to the notes", b.line))
 		}
 	}
 

@@ -253,7 +253,8 @@ func compare(e entry, output string, notes map[string]string) error {
 
 var (
 	// seqdCommand matches a command of seqd, after any variables. Its groups are the variables and the first argument.
-	seqdCommand = regexp.MustCompile(`^((?:\w+=(?:'[^']*'|"[^"]*"|[^\s'"])*\s+(?:\\\n\s*)?)*)seqd(?:\s+(?:\\\n\s*)?(\S+)|$)`)
+	seqdCommand = regexp.MustCompile(
+		`^((?:\w+=(?:'[^']*'|"[^"]*"|[^\s'"])*\s+(?:\\\n\s*)?)*)seqd(?:\s+(?:\\\n\s*)?(\S+)|$)`)
 	exitsSoon   = regexp.MustCompile(`\s(--(help|version|once|dry-run|print-grants)|-h)\b`)
 	lineEnd     = regexp.MustCompile(`(\s+&)?(\s+#[^'"\n]*)?\s*$`)
 	psqlCommand = regexp.MustCompile(`^(\w+=('[^']*'|\S*)\s+)*psql\b`)
@@ -350,7 +351,10 @@ func (r *reader) steps(steps []string) {
 		case "eventually":
 			r.command(entry{typed: argument}, map[string]string{"retry": step})
 		case "postgres":
-			pg := pgserver.ForTest(r.t, pgserver.Options{Port: cmp.Or(n, 5432), Settings: map[string]string{"wal_level": "logical", "wal_writer_delay": "10ms"}})
+			pg := pgserver.ForTest(r.t, pgserver.Options{
+				Port:     cmp.Or(n, 5432),
+				Settings: map[string]string{"wal_level": "logical", "wal_writer_delay": "10ms"},
+			})
 			if r.keysExtension {
 				must.OK(r.t, pg.InstallKeysExtension())
 			}

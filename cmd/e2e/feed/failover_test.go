@@ -39,8 +39,11 @@ func TestChoiceOfNode(t *testing.T) {
 	must.OK(t, f.start())
 	t.Cleanup(func() { _ = f.kill9() })
 
-	sqltest.Eventually(t, "seqd feed fails on the first node", func() bool { return strings.Contains(f.Tail(), "read-only") })
-	run(t, writable.DSN()+"&default_transaction_read_only=off", "ALTER ROLE postgres RESET default_transaction_read_only")
+	sqltest.Eventually(t, "seqd feed fails on the first node", func() bool {
+		return strings.Contains(f.Tail(), "read-only")
+	})
+	run(t, writable.DSN()+"&default_transaction_read_only=off",
+		"ALTER ROLE postgres RESET default_transaction_read_only")
 
 	sqltest.Eventually(t, "seqd feed moves to the second node", func() bool {
 		const sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'seqd' AND backend_start < now() - interval '0.3 s'"

@@ -30,13 +30,16 @@ func TestFrozenServersDelayNothing(t *testing.T) {
 	run(t, a.dsn(), ordersTable)
 	once(t, feedArgs(source.DSN(), a))
 	args := feedArgs(fmt.Sprintf("host=127.0.0.1,127.0.0.1 port=%d,%d user=postgres", frozenPort(t), source.Port()))
-	f := startFeeder(t, append(args, "--to", fmt.Sprintf("host=127.0.0.1 port=%d connect_timeout=3600", frozenPort(t)), "--to", a.dsn()))
+	f := startFeeder(t, append(args, "--to", fmt.Sprintf("host=127.0.0.1 port=%d connect_timeout=3600", frozenPort(t)),
+		"--to", a.dsn()))
 	insertOrders(t, a, 290)
 	await(t, a, "SELECT seqmax > 300 FROM pg_sequence")
 
 	// A running feeder also notices that a sequence was set back.
 	run(t, a.dsn(), "ALTER SEQUENCE orders_id_seq RESTART")
-	sqltest.Eventually(t, "the sequence gets a new block", func() bool { return strings.Contains(f.Tail(), "was set back") })
+	sqltest.Eventually(t, "the sequence gets a new block", func() bool {
+		return strings.Contains(f.Tail(), "was set back")
+	})
 	expectSeparateBlocks(t, 300, a)
 }
 
@@ -52,7 +55,9 @@ func TestNoLockIsHeldWhileSeqdWaits(t *testing.T) {
 	holder.Exec("BEGIN; LOCK seqd_feed.blocks IN ROW EXCLUSIVE MODE")
 	insertOrders(t, a, 290)
 	startFeeder(t, args)
-	sqltest.Eventually(t, "seqd feed waits for seqd", func() bool { return run(t, from, "SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
+	sqltest.Eventually(t, "seqd feed waits for seqd", func() bool {
+		return run(t, from, "SELECT count(*) FROM pg_locks WHERE NOT granted") != "0"
+	})
 	run(t, a.dsn(), "SET lock_timeout = 1; INSERT INTO orders DEFAULT VALUES")
 	holder.Close()
 	await(t, a, "SELECT seqmax > 300 FROM pg_sequence")
@@ -65,9 +70,12 @@ func TestHealthReflectsTimeLeft(t *testing.T) {
 	a := emptyBase(t, servers(t)[0], "short_block")
 	address := ports.AddrForTest(t)
 	run(t, a.dsn(), "CREATE SEQUENCE s MAXVALUE 1000000")
-	startFeeder(t, []string{"feed", "--every", "100ms", "--metrics", address, "--from", startSource(t).DSN(), "--to", a.dsn()})
+	startFeeder(t, []string{
+		"feed", "--every", "100ms", "--metrics", address, "--from", startSource(t).DSN(), "--to", a.dsn(),
+	})
 	await(t, a, "SELECT seqmax = 1000 FROM pg_sequence")
-	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_block_left_values{database="short_block on %s",sequence="public.s"} 1000`, a.Addr()))
+	awaitMetric(t, address,
+		fmt.Sprintf(`seqd_feed_block_left_values{database="short_block on %s",sequence="public.s"} 1000`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 1")
 	run(t, a.dsn(), "SELECT setval('s', 400)")
 	awaitMetric(t, address, "seqd_feed_healthy 0")

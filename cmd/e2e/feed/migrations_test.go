@@ -146,7 +146,8 @@ func (p *databasePair) insert(conn *pgconn.PgConn, i, rows int) {
 	p.mu[i].RLock()
 	defer p.mu[i].RUnlock()
 
-	results, err := conn.Exec(context.Background(), fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id", p.tables[i], rows)).ReadAll()
+	results, err := conn.Exec(context.Background(),
+		fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id", p.tables[i], rows)).ReadAll()
 	if err != nil {
 		p.t.Errorf("database %d: %v", i, err)
 		return
@@ -176,7 +177,8 @@ func (p *databasePair) insertBatches(i, batches int) {
 	defer conn.Close()
 
 	query := fmt.Sprintf(`SELECT FROM pg_sequence, %[1]s WHERE seqrelid = '%[1]s'::regclass
-		AND obj_description(seqrelid) LIKE '%%seqd feed%%' AND (seqmax - last_value) / seqincrement >= 590`, p.sequence(i))
+		AND obj_description(seqrelid) LIKE '%%seqd feed%%' AND (seqmax - last_value) / seqincrement >= 590`,
+		p.sequence(i))
 	await := func() {
 		for range seqdserver.Attempts() {
 			if rows, err := conn.TryRows(query); err == nil && len(rows) > 0 {
@@ -200,8 +202,9 @@ func (p *databasePair) migrate(number int, m migration, first int) {
 		if m.sql != "" {
 			name := fmt.Sprint("t", number)
 			p.mu[i].Lock()
-			run(p.t, p.databases[i].dsn(), strings.NewReplacer("{table}", p.tables[i], "{sequence}", p.sequence(i), "{new}", name,
-				"{step}", fmt.Sprint(1+number%3+i)).Replace(m.sql))
+			run(p.t, p.databases[i].dsn(),
+				strings.NewReplacer("{table}", p.tables[i], "{sequence}", p.sequence(i), "{new}", name,
+					"{step}", fmt.Sprint(1+number%3+i)).Replace(m.sql))
 
 			if m.renames {
 				p.tables[i] = name
@@ -268,7 +271,8 @@ func (p *databasePair) finish() {
 	for i, b := range p.databases {
 		awaitNoFeeder(p.t, b)
 		seqdserver.RunForTest(p.t, "return", "--to", b.dsn())
-		got := run(p.t, b.dsn(), "SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass")
+		got := run(p.t, b.dsn(),
+			"SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass")
 		if got != "1 9223372036854775807" {
 			p.t.Errorf("database %d: the bounds after seqd return are %s, want the defaults", i, got)
 		}

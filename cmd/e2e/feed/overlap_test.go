@@ -16,7 +16,8 @@ const ordersTable = "CREATE TABLE orders (id serial PRIMARY KEY)"
 // insertOrders inserts rows, and returns the first new ID.
 func insertOrders(t *testing.T, b database, rows int) int {
 	t.Helper()
-	id, err := strconv.Atoi(run(t, b.dsn(), "INSERT INTO orders SELECT FROM generate_series(1, "+strconv.Itoa(rows)+") RETURNING id"))
+	id, err := strconv.Atoi(run(t, b.dsn(),
+		"INSERT INTO orders SELECT FROM generate_series(1, "+strconv.Itoa(rows)+") RETURNING id"))
 	must.OK(t, err)
 	return id
 }
@@ -27,7 +28,8 @@ func expectSeparateBlocks(t *testing.T, after int, databases ...database) {
 
 	var blocks [][]int
 	for _, b := range databases {
-		last, err := strconv.Atoi(run(t, b.dsn(), "SELECT seqmax FROM pg_sequence WHERE seqrelid = pg_get_serial_sequence('orders', 'id')::regclass"))
+		last, err := strconv.Atoi(run(t, b.dsn(),
+			"SELECT seqmax FROM pg_sequence WHERE seqrelid = pg_get_serial_sequence('orders', 'id')::regclass"))
 		must.OK(t, err)
 		blocks = append(blocks, []int{insertOrders(t, b, 1), last})
 	}
@@ -53,7 +55,8 @@ func TestOverlapsAreRepairedAndReported(t *testing.T) {
 	}{
 		{"swap", "a new sequence fills the same column", []string{shadow + ";" + swap}},
 		{"swap_of_fed_table", "overlapping ranges", []string{shadow, swap}},
-		{"bounds", "the bounds of the first were altered", []string{"ALTER SEQUENCE orders_id_seq NO MAXVALUE; SELECT setval('orders_id_seq', 350)"}},
+		{"bounds", "the bounds of the first were altered",
+			[]string{"ALTER SEQUENCE orders_id_seq NO MAXVALUE; SELECT setval('orders_id_seq', 350)"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, b, args := twoBases(t, c.name, ordersTable)
@@ -122,7 +125,8 @@ func TestColumnsAndRowsThatDoNotCount(t *testing.T) {
 	a := emptyBase(t, servers(t)[0], "aside")
 	source := startSource(t)
 	run(t, a.dsn(), `CREATE TABLE wide (id bigserial PRIMARY KEY); SELECT setval('wide_id_seq', 2147483500);
-		CREATE TABLE retired (id int DEFAULT nextval('wide_id_seq'));`+ordersTable+"; INSERT INTO orders VALUES (5), (2147483647)")
+		CREATE TABLE retired (id int DEFAULT nextval('wide_id_seq'));`+ordersTable+
+		"; INSERT INTO orders VALUES (5), (2147483647)")
 	once(t, feedArgs(source.DSN(), a))
 	run(t, a.dsn(), "INSERT INTO wide SELECT FROM generate_series(1, 200)")
 

@@ -26,10 +26,12 @@ func warnings(t *testing.T, args []string, want ...string) {
 func TestPlaceholdersAndGapsAreReported(t *testing.T) {
 	t.Parallel()
 
-	a, b, args := twoBases(t, "gaps", ordersTable+"; CREATE TABLE imported (id serial PRIMARY KEY); CREATE TABLE passed (id serial PRIMARY KEY); CREATE TABLE low (id serial PRIMARY KEY)")
+	a, b, args := twoBases(t, "gaps", ordersTable+
+		"; CREATE TABLE imported (id serial PRIMARY KEY); CREATE TABLE passed (id serial PRIMARY KEY); CREATE TABLE low (id serial PRIMARY KEY)")
 	run(t, a.dsn(), "INSERT INTO orders VALUES (50), (999999999); INSERT INTO imported VALUES (5000001); INSERT INTO passed VALUES (99999); INSERT INTO low VALUES (99999)")
 	run(t, b.dsn(), "SELECT setval('passed_id_seq', 200000)")
-	warnings(t, append(args, "--once"), "contains 999999999 after a large gap", "skips the gap and continues after 5000001")
+	warnings(t, append(args, "--once"), "contains 999999999 after a large gap",
+		"skips the gap and continues after 5000001")
 
 	const next = "SELECT concat_ws(' ', nextval('orders_id_seq'), nextval('imported_id_seq'), nextval('passed_id_seq'), nextval('low_id_seq'))"
 	if got := run(t, a.dsn(), next); got != "51 5000002 200001 1" {
@@ -49,7 +51,8 @@ func TestPlaceholdersAndGapsAreReported(t *testing.T) {
 
 func TestUnverifiedColumnPreventsFirstBlock(t *testing.T) {
 	t.Parallel()
-	_, _, args := twoBases(t, "unverified", "CREATE SEQUENCE s; CREATE TABLE t (id bigint PRIMARY KEY DEFAULT 1024 | nextval('s')); INSERT INTO t VALUES (1025)")
+	_, _, args := twoBases(t, "unverified",
+		"CREATE SEQUENCE s; CREATE TABLE t (id bigint PRIMARY KEY DEFAULT 1024 | nextval('s')); INSERT INTO t VALUES (1025)")
 	fails(t, args, "column public.t.id was not checked")
 	warnings(t, append(args, "--once", "--only", "s"), "column public.t.id was not checked")
 }
@@ -79,7 +82,8 @@ func TestBlocksMustFitConstraints(t *testing.T) {
 
 	run(t, a.dsn(), "SELECT setval('fits_id_seq', 290)")
 	for _, mode := range []string{"--dry-run", "--once"} {
-		warnings(t, append(args, mode), "inserts will fail within the new block", "public.fits.id, because 601 is outside")
+		warnings(t, append(args, mode), "inserts will fail within the new block",
+			"public.fits.id, because 601 is outside")
 	}
 }
 
@@ -133,7 +137,9 @@ func TestReturnPassesOtherBlocks(t *testing.T) {
 	warnings(t, []string{"return", "--to", a.dsn(), "--only", "blind"}, risk)
 	warnings(t, []string{"return", "--to", a.dsn(), "--only", "elsewhere", "--from", startSource(t).DSN()}, risk)
 
-	for _, safe := range [][]string{{"--to", a.dsn(), "--only", "orders_id_seq"}, {"--to", a.dsn(), "--from", from}, {"--to", b.dsn(), "--only", "up", "--from", from}} {
+	for _, safe := range [][]string{{"--to", a.dsn(), "--only", "orders_id_seq"}, {"--to", a.dsn(), "--from", from}, {
+		"--to", b.dsn(), "--only", "up", "--from", from,
+	}} {
 		out, err := seqdserver.Cmd(t.Context(), append([]string{"return"}, safe...)...).CombinedOutput()
 		if err != nil || strings.Contains(string(out), "WARN") {
 			t.Errorf("seqd return %v: %v\n%s", safe, err, out)

@@ -37,7 +37,9 @@ func startFeeder(t testing.TB, args []string) *feeder {
 // await polls until a query returns true.
 func await(t *testing.T, b database, query string) {
 	t.Helper()
-	sqltest.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool { return run(t, b.dsn(), query) == "t" })
+	sqltest.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool {
+		return run(t, b.dsn(), query) == "t"
+	})
 }
 
 // awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
@@ -57,7 +59,8 @@ func definitions(t *testing.T, databases ...database) (all string) {
 
 func fedSequences(t *testing.T, b database) string {
 	t.Helper()
-	return run(t, b.dsn(), `SELECT string_agg(seqrelid::regclass::text, ' ' ORDER BY seqrelid) FROM pg_sequence WHERE obj_description(seqrelid) LIKE '%seqd feed%'`)
+	return run(t, b.dsn(),
+		`SELECT string_agg(seqrelid::regclass::text, ' ' ORDER BY seqrelid) FROM pg_sequence WHERE obj_description(seqrelid) LIKE '%seqd feed%'`)
 }
 
 // fails runs seqd feed --once, and checks that it fails with a message that contains want.
@@ -80,7 +83,8 @@ func twoBases(t *testing.T, name, schema string) (a, b database, args []string) 
 func TestFailedFirstRunChangesNothing(t *testing.T) {
 	t.Parallel()
 
-	a, b, args := twoBases(t, "unchanged", "CREATE TABLE one (id serial PRIMARY KEY); CREATE TABLE two (id serial PRIMARY KEY)")
+	a, b, args := twoBases(t, "unchanged",
+		"CREATE TABLE one (id serial PRIMARY KEY); CREATE TABLE two (id serial PRIMARY KEY)")
 	before := definitions(t, a, b)
 	fails(t, slices.Concat(args, []string{"--except", "misspelled"}), `"misspelled"`)
 
@@ -107,7 +111,8 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 func TestSelection(t *testing.T) {
 	t.Parallel()
 
-	a, b, args := twoBases(t, "selection", `CREATE TABLE plain (id serial PRIMARY KEY); CREATE TABLE invoices (id serial PRIMARY KEY);
+	a, b, args := twoBases(t, "selection",
+		`CREATE TABLE plain (id serial PRIMARY KEY); CREATE TABLE invoices (id serial PRIMARY KEY);
 		CREATE TABLE kinds (id smallserial PRIMARY KEY); CREATE SEQUENCE short MAXVALUE 400;
 		CREATE TABLE customers (id serial PRIMARY KEY); CREATE TABLE rentals (customer smallint REFERENCES customers);
 		CREATE SEQUENCE extended; ALTER EXTENSION plpgsql ADD SEQUENCE extended; SELECT setval('plain_id_seq', 41)`)
@@ -115,8 +120,15 @@ func TestSelection(t *testing.T) {
 	args = append(args, "--except", "invoices_*")
 	before := definitions(t, a, b)
 	plan, err := seqdserver.Run(slices.Concat(args, []string{"--dry-run"})...)
-	for _, want := range []string{"assign the block of values 42 to 341\n", "the next value jumps from 42 to 342", "excluded by --except", "or one of its columns is a smallint",
-		"public.rentals.customer (smallint) is narrower", "belongs to an extension", "a block of 300 values does not fit"} {
+	for _, want := range []string{
+		"assign the block of values 42 to 341\n",
+		"the next value jumps from 42 to 342",
+		"excluded by --except",
+		"or one of its columns is a smallint",
+		"public.rentals.customer (smallint) is narrower",
+		"belongs to an extension",
+		"a block of 300 values does not fit",
+	} {
 		if err != nil || !strings.Contains(plan, want) {
 			t.Errorf("the plan lacks %q: %v\n%s", want, err, plan)
 		}
@@ -152,7 +164,8 @@ func TestBlockedSequence(t *testing.T) {
 
 	address := ports.AddrForTest(t)
 	f := startFeeder(t, append(args, "--metrics", address))
-	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
+	awaitMetric(t, address,
+		fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 0")
 	run(t, a.dsn(), "SELECT setval('free', 280)")
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'free'::regclass")
@@ -301,14 +314,16 @@ func TestFormatVersion1(t *testing.T) {
 	server := run(t, a.dsn(), `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
 		(SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system()`)
 
-	run(t, a.dsn(), `CREATE TABLE t (id serial PRIMARY KEY); ALTER SEQUENCE t_id_seq MINVALUE 2 MAXVALUE 301 START 2 RESTART 2;
+	run(t, a.dsn(),
+		`CREATE TABLE t (id serial PRIMARY KEY); ALTER SEQUENCE t_id_seq MINVALUE 2 MAXVALUE 301 START 2 RESTART 2;
 		COMMENT ON SEQUENCE t_id_seq IS E'mine\nseqd feed: {"first":2,"last":301,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"`+server+`"}';
 		ALTER SEQUENCE t_id_seq RENAME TO u; ALTER TABLE t ALTER id TYPE bigint; ALTER SEQUENCE u AS bigint`)
 
 	run(t, source.DSN(), `CREATE SEQUENCE t_id_seq INCREMENT 1 MINVALUE 2 START 2; SELECT setval('t_id_seq', 5000); CREATE SCHEMA seqd_feed;
 		CREATE TABLE seqd_feed.blocks (sequence text, server text, first bigint NOT NULL, last bigint NOT NULL, floor bigint NOT NULL,
 		  taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server));
-		INSERT INTO seqd_feed.blocks VALUES ('public.t_id_seq', '`+server+`', 2, 301, 1), ('public.t_id_seq', 'other', 302, 5000, 1)`)
+		INSERT INTO seqd_feed.blocks VALUES ('public.t_id_seq', '`+server+
+		`', 2, 301, 1), ('public.t_id_seq', 'other', 302, 5000, 1)`)
 
 	before := definitions(t, a)
 	args := feedArgs(source.DSN(), a)
@@ -340,8 +355,14 @@ func TestCodeInSource(t *testing.T) {
 	run(t, source, "DROP VIEW s")
 
 	for _, c := range [][2]string{
-		{"CREATE TRIGGER x BEFORE INSERT ON seqd_feed.blocks FOR EACH ROW EXECUTE FUNCTION spy()", "DROP TRIGGER x ON seqd_feed.blocks"},
-		{"ALTER TABLE seqd_feed.blocks ADD CONSTRAINT x CHECK (nextval('calls') > 0)", "ALTER TABLE seqd_feed.blocks DROP CONSTRAINT x"},
+		{
+			"CREATE TRIGGER x BEFORE INSERT ON seqd_feed.blocks FOR EACH ROW EXECUTE FUNCTION spy()",
+			"DROP TRIGGER x ON seqd_feed.blocks",
+		},
+		{
+			"ALTER TABLE seqd_feed.blocks ADD CONSTRAINT x CHECK (nextval('calls') > 0)",
+			"ALTER TABLE seqd_feed.blocks DROP CONSTRAINT x",
+		},
 		{"ALTER TABLE seqd_feed.blocks ADD x bigint DEFAULT nextval('calls')", "ALTER TABLE seqd_feed.blocks DROP x"},
 		{"ALTER TABLE seqd_feed.aliases RENAME TO x; CREATE VIEW seqd_feed.aliases AS SELECT nextval('calls')::text AS name, '' AS sequence",
 			"DROP VIEW seqd_feed.aliases; ALTER TABLE seqd_feed.x RENAME TO aliases"},
@@ -359,10 +380,12 @@ func TestCodeInSource(t *testing.T) {
 
 func TestWarnsAboutSequencesLeftAlone(t *testing.T) {
 	t.Parallel()
-	_, _, args := twoBases(t, "alone", "CREATE TABLE t (id bigserial PRIMARY KEY, parent int REFERENCES t); CREATE SEQUENCE s; CREATE SEQUENCE excluded")
+	_, _, args := twoBases(t, "alone",
+		"CREATE TABLE t (id bigserial PRIMARY KEY, parent int REFERENCES t); CREATE SEQUENCE s; CREATE SEQUENCE excluded")
 	out, err := seqdserver.Cmd(t.Context(), append(args, "--once", "--except", "excluded")...).CombinedOutput()
 	log := string(out)
-	if err != nil || strings.Count(log, `WARN msg="leaving sequence alone"`) != 2 || strings.Count(log, `INFO msg="leaving sequence alone"`) != 2 {
+	if err != nil || strings.Count(log, `WARN msg="leaving sequence alone"`) != 2 ||
+		strings.Count(log, `INFO msg="leaving sequence alone"`) != 2 {
 		t.Errorf("want a warning for t_id_seq in each database, and none for the excluded sequence: %v\n%s", err, log)
 	}
 }

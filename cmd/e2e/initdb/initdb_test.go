@@ -62,7 +62,8 @@ func start(t *testing.T, secret string, args ...string) *server {
 
 	s := &server{t: t, addr: ports.AddrForTest(t)}
 	cmd := seqdserver.Cmd(context.Background(), args...)
-	cmd.Env = append(cmd.Env, "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr, "SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
+	cmd.Env = append(cmd.Env, "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr,
+		"SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
 	var err error
 
 	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
@@ -134,7 +135,8 @@ func TestInitializesOnce(t *testing.T) {
 	})
 
 	file := filepath.Join(files(t, map[string]string{"password": password + "\r\n"}), "password")
-	args := []string{"--data-dir", t.TempDir(), "--password-file", file, "--superuser", "App", "--database", "ids", "--init", scripts,
+	args := []string{"--data-dir", t.TempDir(), "--password-file", file, "--superuser", "App",
+		"--database", "ids", "--init", scripts,
 		"--set", "log_statement=all", "--set", "timezone=Asia/Tokyo"}
 	const app = "user=App dbname=ids"
 	s := start(t, "", args...).await("ready:").await("ignoring file")
@@ -165,7 +167,8 @@ func TestFailureKeepsNothing(t *testing.T) {
 	for _, c := range []struct{ name, text, message string }{
 		{"2.sql", "\n-- comment\nselect 1 / 0;", "2.sql:3: ERROR: division by zero (SQLSTATE 22012)"},
 		{"2.sql", "create table t (a int);\ncopy t from stdin;\nx\n\\.\n", "2.sql:2: ERROR: invalid input syntax"},
-		{"2.sql", "set check_function_bodies = off; create table t (a int);\ncopy t from stdin;\n1\n2", "may be truncated"},
+		{"2.sql", "set check_function_bodies = off; create table t (a int);\ncopy t from stdin;\n1\n2",
+			"may be truncated"},
 		{"2.sql", "begin; create table t ();", "ends inside a transaction block"},
 		{"2.sql", `\! true`, `2.sql:1: the psql command \! is not supported`},
 		{"2.sql", `\c missing`, `database "missing" does not exist`},
@@ -210,7 +213,8 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 	s.expect("", "new", "select 1", "1")
 	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
-	s = start(t, "new", "--data-dir", data, "--allow-unauthenticated").await("has no effect, because a password").await("ready:")
+	s = start(t, "new", "--data-dir", data, "--allow-unauthenticated").
+		await("has no effect, because a password").await("ready:")
 	s.expect("", "wrong", "select 1", "28P01")
 	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
@@ -221,7 +225,8 @@ func TestClusterInitializesOnce(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 
-	scripts := files(t, map[string]string{"1.sql": "create table t (id serial); insert into t default values; select pg_sleep(1.2)"})
+	scripts := files(t,
+		map[string]string{"1.sql": "create table t (id serial); insert into t default values; select pg_sleep(1.2)"})
 	peers := []string{ports.AddrForTest(t), ports.AddrForTest(t), ports.AddrForTest(t)}
 	var nodes []*server
 	for i, addr := range peers {
@@ -302,7 +307,8 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	}
 
 	unused := t.TempDir()
-	must.OK(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM,
+		seqdserver.StopTimeout))
 	node(0, unused).await("not ready yet")
 	await("unavailable: the node is waiting", "health")
 
@@ -315,7 +321,8 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	await("leadership transferred", "cluster", "transfer", peers[1])
 	must.OK(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	emptied := t.TempDir()
-	lost := start(t, "", "--data-dir", emptied, "--node-id", "n2", "--cluster-listen", peers[2], "--join", ports.AddrForTest(t)).await("not ready yet")
+	lost := start(t, "", "--data-dir", emptied, "--node-id", "n2", "--cluster-listen", peers[2],
+		"--join", ports.AddrForTest(t)).await("not ready yet")
 	await(`degraded: node "n2"`, "health")
 	must.OK(t, lost.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	node(2, emptied).await("ready:") // With its usual flags, the node rejoins.

@@ -36,16 +36,20 @@ func TestLocale(t *testing.T) {
 	s = start(t, "", "--data-dir", data, "--locale", "C.UTF-8", "--init", scripts+"/slow.sql").await("slow.sql")
 	must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 
-	s = start(t, "", "--data-dir", data, "--locale", "en_US.utf8", "--image-locale", "C", "--database", "app", "--init", scripts+"/1.sql").await("ready:")
+	s = start(t, "", "--data-dir", data, "--locale", "en_US.utf8", "--image-locale", "C",
+		"--database", "app", "--init", scripts+"/1.sql").await("ready:")
 	s.expect("dbname=app", "", "select v || lower(v) from t", "Éé")
 	if s.logged("level=WARN") || !s.logged("sorted by code point") {
 		t.Errorf("want a message about the sort order, and no warning:\n%s", s.Tail())
 	}
 
-	for flag, warns := range map[string]bool{"--locale=en_US.UTF-8": false, "--image-locale=C": false, "--locale=C": true} {
+	for flag, warns := range map[string]bool{
+		"--locale=en_US.UTF-8": false, "--image-locale=C": false, "--locale=C": true,
+	} {
 		must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 		// The warning about the database follows the one about the locale.
-		s = start(t, "", "--data-dir", data, "--database=missing", flag).await("ready:").await("database does not exist")
+		s = start(t, "", "--data-dir", data, "--database=missing", flag).await("ready:").
+			await("database does not exist")
 		s.expect("", "", locales, "C en_US.utf8")
 		if s.logged(localeDiffers) != warns {
 			t.Errorf("%s: want a warning: %t\n%s", flag, warns, s.Tail())

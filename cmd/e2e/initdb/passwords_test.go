@@ -40,7 +40,8 @@ func TestOutputHasNoPassword(t *testing.T) {
 			`PL/pgSQL function f() line 1`},
 		{`select format('create role a password %s', 'Hunter2') \gexec`, ""},
 		{`select 'host=h password=Hunter2'::int;`, `invalid input syntax for type integer`},
-		{`do $$ begin alter sequence missing set (secret = '` + secret + `'); end $$;`, `relation "missing" does not exist`},
+		{`do $$ begin alter sequence missing set (secret = '` + secret + `'); end $$;`,
+			`relation "missing" does not exist`},
 		{`do $$ begin security label on sequence missing is 'secert=` + secret + `'; end $$;`, ""},
 		{`alter role postgres set app.db_password = 'Hunter2';`, `app.db_password=`},
 		{`comment on schema public is 'see postgres://a:Hunter2@h';`, `see postgres://a:xxxxx@h`},
@@ -54,7 +55,8 @@ func TestOutputHasNoPassword(t *testing.T) {
 		script += "\n" + c.sql
 	}
 
-	s := start(t, "", "--ephemeral", "--set", "log_statement=all", "--init", files(t, map[string]string{"1.sql": script}))
+	s := start(t, "", "--ephemeral", "--set", "log_statement=all",
+		"--init", files(t, map[string]string{"1.sql": script}))
 	s.await("No changes were kept")
 
 	log := strings.ReplaceAll(s.Tail(), `\"`, `"`)

@@ -84,7 +84,8 @@ func archiveLifecycle(s *site) {
 
 		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], ": ID", ": "+used, 1)
 		s.play(steps[3:])
-		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`, restores)
+		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`,
+			restores)
 		if got := s.output(db1, query); got != "t\n" {
 			t.Errorf("restore %d did not skip the margin: %s", restores, got)
 		}
@@ -106,8 +107,10 @@ func TestPodArchive(t *testing.T) {
 	text, err := os.ReadFile(manual.Path(t, "examples/kubernetes/seqd.yaml"))
 	must.OK(t, err)
 
-	secret := regexp.MustCompile(`create secret generic (\S+) --from-literal=(\w+)='(.*)'`).FindStringSubmatch(string(text))
-	if secret == nil || !strings.Contains(string(text), fmt.Sprintf("#- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: %s, key: %s}}}", secret[1], secret[2])) {
+	secret := regexp.MustCompile(`create secret generic (\S+) --from-literal=(\w+)='(.*)'`).
+		FindStringSubmatch(string(text))
+	if secret == nil || !strings.Contains(string(text),
+		fmt.Sprintf("#- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: %s, key: %s}}}", secret[1], secret[2])) {
 		t.Fatalf("SEQD_ARCHIVE does not refer to the secret %q", secret)
 	}
 

@@ -53,7 +53,8 @@ func boot(t *testing.T, like string) (*machine, error) {
 		return nil, err
 	}
 
-	m := &machine{holder: exec.Command("unshare", append([]string{"--net", "--mount", "sh", "-c", bootScript, "sh", t.TempDir(), like}, cgroups...)...)}
+	m := &machine{holder: exec.Command("unshare",
+		append([]string{"--net", "--mount", "sh", "-c", bootScript, "sh", t.TempDir(), like}, cgroups...)...)}
 	p, err := proc.Start(m.holder, syscall.SIGTERM, nil)
 	if err != nil {
 		return nil, err

@@ -91,7 +91,12 @@ type container struct {
 
 func (i *image) create(t *testing.T, network, env []string, mounts ...mount) *container {
 	t.Helper()
-	return &container{t: t, image: i, machine: newMachine(t, i.root, network, mounts...), env: slices.Concat(i.Env, env)}
+	return &container{
+		t:       t,
+		image:   i,
+		machine: newMachine(t, i.root, network, mounts...),
+		env:     slices.Concat(i.Env, env),
+	}
 }
 
 func (c *container) command(user int, args ...string) *exec.Cmd {

@@ -71,7 +71,8 @@ func testFlagsForTests(t *testing.T, i *image, lab *netlab.Lab) {
 	env := []string{"POSTGRES_PASSWORD=secret", "SEQD_EPHEMERAL=true", "SEQD_IDS=large", "SEQD_POSTGRESQL_VERSION=17"}
 	c := i.create(t, lab.Prefix(0), env, initScript(t, "create sequence orders")).start("postgres")
 	c.awaitLog(postgresReady, 2).await(c.healthy)
-	expectQuery(t, "postgresql://postgres:secret@"+lab.Addr(0)+":5432/postgres", "select (nextval('orders') > 2 ^ 53) || version()", "value truePostgreSQL 17")
+	expectQuery(t, "postgresql://postgres:secret@"+lab.Addr(0)+":5432/postgres",
+		"select (nextval('orders') > 2 ^ 53) || version()", "value truePostgreSQL 17")
 	c.stop()
 }
 
@@ -96,7 +97,8 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 		c.expect(0, "", "/bin/sh", "-c", script)
 	}
 
-	c.expect(0, "CREATE DATABASE", "psql", "-v", "ON_ERROR_STOP=1", "-U", "test", "-d", "postgres", "-c", `CREATE DATABASE "copy" WITH TEMPLATE "ids" OWNER "test"`)
+	c.expect(0, "CREATE DATABASE", "psql", "-v", "ON_ERROR_STOP=1", "-U", "test", "-d", "postgres",
+		"-c", `CREATE DATABASE "copy" WITH TEMPLATE "ids" OWNER "test"`)
 	c.expect(1, "division by zero", "psql", "ids", "-c", "select 1/0")
 	c.expect(0, " a \n---\n 1\n(1 row)\n", "psql", "ids", "-c", "select 1 as a")
 	c.expect(3, "<stdin>:1: ERROR", "sh", "-c", "echo 'select 1/0;' | psql ids -v ON_ERROR_STOP=1")
@@ -143,7 +145,8 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 	c := i.create(t, lab.Prefix(0), nil, i.volume(t, "/var/lib/seqd"))
 	c.expect(0, "server.pem", i.Entrypoint[0], "cert")
 	c.start().awaitLog("ready:", 1).awaitLog("no client outside this container can connect", 1).stop()
-	c.start("--listen", "0.0.0.0:5433", "--allow-unauthenticated").awaitLog("socket in /var/lib/seqd, data in /var/lib/seqd", 1).await(c.healthy)
+	c.start("--listen", "0.0.0.0:5433", "--allow-unauthenticated").
+		awaitLog("socket in /var/lib/seqd, data in /var/lib/seqd", 1).await(c.healthy)
 	expectQuery(t, "postgresql://postgres@"+lab.Addr(0)+":5433", "select 1", "value 1")
 	c.expect(0, "accepting connections", "pg_isready")
 	c.expect(0, "healthy: node", i.Healthcheck.Test[1:]...)
@@ -200,7 +203,8 @@ func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 		c.awaitLog("ready:", 1).await(c.healthy)
 	}
 
-	url := fmt.Sprintf("postgresql://postgres:secret@%s:5433,%s:5433,%s:5433/ids", lab.Addr(0), lab.Addr(1), lab.Addr(2))
+	url := fmt.Sprintf("postgresql://postgres:secret@%s:5433,%s:5433,%s:5433/ids",
+		lab.Addr(0), lab.Addr(1), lab.Addr(2))
 	expectQuery(t, url, "create sequence orders; select nextval('orders')", "value 1")
 
 	nodes[0].await(func() bool {

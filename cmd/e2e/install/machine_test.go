@@ -63,7 +63,8 @@ func newMachine(t *testing.T, like string, network []string, mounts ...mount) *m
 	}
 
 	dir := t.TempDir()
-	args := append(slices.Clone(network), "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", begin, "sh", dir, like)
+	args := append(slices.Clone(network), "unshare", "--mount", "--pid", "--fork",
+		"--kill-child", "sh", "-c", begin, "sh", dir, like)
 	for _, x := range mounts {
 		args = append(args, x.from, x.to)
 	}
@@ -93,17 +94,25 @@ func newMachine(t *testing.T, like string, network []string, mounts ...mount) *m
 var ownNetwork = []string{"unshare", "--net"}
 
 // environment is the environment of a machine's services and commands.
-var environment = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"}
+var environment = []string{
+	"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+	"LC_ALL=C.UTF-8",
+	"DEBIAN_FRONTEND=noninteractive",
+}
 
 // command returns a command that runs in the machine with the given user ID.
 func (m *machine) command(user int, args ...string) *exec.Cmd {
 	holder := fmt.Sprintf("/proc/%d/", m.holder.Process.Pid)
 	id := strconv.Itoa(user)
 	root := filepath.Join(holder, "root", m.root)
-	inside := []string{"--mount=" + holder + "ns/mnt", "--net=" + holder + "ns/net", "--pid=" + holder + "ns/pid_for_children",
-		"--root=" + root, "--wd=" + root, "--setuid", id, "--setgid", id, "--"}
+	inside := []string{
+		"--mount=" + holder + "ns/mnt", "--net=" + holder + "ns/net", "--pid=" + holder + "ns/pid_for_children",
+		"--root=" + root, "--wd=" + root, "--setuid", id, "--setgid", id, "--",
+	}
 	if m.init != 0 {
-		inside = []string{"--target", strconv.Itoa(m.init), "--all", "--root", "--wd", "--setuid", id, "--setgid", id, "--"}
+		inside = []string{
+			"--target", strconv.Itoa(m.init), "--all", "--root", "--wd", "--setuid", id, "--setgid", id, "--",
+		}
 	}
 
 	cmd := exec.Command("nsenter", append(inside, args...)...)
@@ -172,7 +181,9 @@ func build(t *testing.T, args ...string) {
 func pack(t *testing.T, kind, folder string) string {
 	t.Helper()
 
-	args := []string{"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder}
+	args := []string{
+		"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder,
+	}
 	if os.Getenv(seqdserver.BinEnv) != "" { // Otherwise cmd/packaging builds a static binary.
 		args = append(args, "-binary", seqdserver.BinaryForTest(t))
 	}

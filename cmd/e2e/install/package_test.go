@@ -30,7 +30,11 @@ func TestDebianPackage(t *testing.T) {
 	}
 
 	deb := pack(t, "deb", t.TempDir())
-	for name, story := range map[string]func(*site){"growth": growth, "cluster": clusterLifecycle, "archive": archiveLifecycle} {
+	for name, story := range map[string]func(*site){
+		"growth":  growth,
+		"cluster": clusterLifecycle,
+		"archive": archiveLifecycle,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			story(newSite(t, deb))
@@ -112,7 +116,8 @@ func clusterLifecycle(s *site) {
 
 	t.Log("Failover") // db1 is the client's first choice, so make it the leader before it fails.
 	if s.awaitCluster(db1) != db1 {
-		id := regexp.MustCompile(`(?m)^(\S+) +192\.0\.2\.1:5533`).FindStringSubmatch(s.output(db1, "sudo seqd cluster status"))
+		id := regexp.MustCompile(`(?m)^(\S+) +192\.0\.2\.1:5533`).FindStringSubmatch(s.output(db1,
+			"sudo seqd cluster status"))
 		s.output(db1, "sudo seqd cluster transfer "+id[1])
 	}
 
@@ -180,7 +185,8 @@ func (s *site) hasSettingsOf(page, heading string) {
 // serviceOwnsItsFiles checks that no node has a file of another user, or the key of a CA.
 func (s *site) serviceOwnsItsFiles() {
 	for _, h := range s.nodes {
-		out := s.output(h, "sudo find /var/lib/seqd /etc/seqd/tls -ignore_readdir_race ! -user seqd -ls -o -name ca.key -ls")
+		out := s.output(h,
+			"sudo find /var/lib/seqd /etc/seqd/tls -ignore_readdir_race ! -user seqd -ls -o -name ca.key -ls")
 		if strings.Contains(out, "/seqd") {
 			s.t.Errorf("unexpected files on %s:\n%s", h.name, out)
 		}

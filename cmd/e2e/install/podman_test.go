@@ -30,8 +30,10 @@ type podman struct {
 func (p podman) try(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*seqdserver.StartTimeout) // It also runs during cleanup.
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "podman", append([]string{"--root", p.dir + "/root", "--runroot", p.dir + "/run", "--tmpdir", p.dir + "/tmp",
-		"--runtime", "runc", "--cgroup-manager", "cgroupfs", "--events-backend", "none"}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, "podman", append([]string{
+		"--root", p.dir + "/root", "--runroot", p.dir + "/run", "--tmpdir", p.dir + "/tmp",
+		"--runtime", "runc", "--cgroup-manager", "cgroupfs", "--events-backend", "none",
+	}, args...)...).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
@@ -55,7 +57,8 @@ func (p podman) removeAll() { p.expect(anything, "rm", "--all", "--force", "--ti
 func (p podman) create(flags ...string) {
 	p.t.Helper()
 	p.t.Cleanup(p.removeAll)
-	p.expect(anything, slices.Concat(strings.Fields("run --detach --name seqd "+runFlags), flags, []string{"localhost/seqd"})...)
+	p.expect(anything,
+		slices.Concat(strings.Fields("run --detach --name seqd "+runFlags), flags, []string{"localhost/seqd"})...)
 }
 
 // start starts a container, and waits until the image's health check succeeds.
@@ -132,7 +135,8 @@ func TestPodman(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := podman{t, dir}
-			args := append(strings.Fields(flags), "-e", "POSTGRES_PASSWORD=secret", "-v", script.from+":/docker-entrypoint-initdb.d/1.sql:ro")
+			args := append(strings.Fields(flags), "-e", "POSTGRES_PASSWORD=secret",
+				"-v", script.from+":/docker-entrypoint-initdb.d/1.sql:ro")
 			values := []string{"1", "2"} // A clean stop skips no value, so the container's replacement returns 2.
 			if strings.HasPrefix(flags, "--tmpfs") {
 				values = values[:1]
@@ -171,7 +175,8 @@ func testVariables(p podman) {
 	p.expect("healthy", "inspect", "--format", "{{.State.Health.Status}}", "seqd")
 
 	login := func(password string) []string {
-		return []string{"exec", "-e", "PGPASSWORD=" + password, "seqd", "psql", "-h", "127.0.0.1", "-p", "5432", "-U", "app", "-d", "ids",
+		return []string{"exec", "-e", "PGPASSWORD=" + password, "seqd", "psql", "-h", "127.0.0.1",
+			"-p", "5432", "-U", "app", "-d", "ids",
 			"-Atc", "select current_user, current_database(), current_setting('timezone')"}
 	}
 

@@ -65,7 +65,8 @@ func (c *controller) enter(script string) bool {
 	for line := range strings.Lines(strings.ReplaceAll(script, "&&", "\n")) {
 		switch strings.TrimPrefix(strings.TrimSpace(line), "kubectl ") {
 		case "":
-		case "rollout status statefulset/seqd", "wait statefulset/seqd --for=jsonpath='{.status.readyReplicas}'=3 --timeout=10m":
+		case "rollout status statefulset/seqd",
+			"wait statefulset/seqd --for=jsonpath='{.status.readyReplicas}'=3 --timeout=10m":
 			if len(c.running) < 3 {
 				return false
 			}
@@ -114,7 +115,8 @@ func TestPodRollout(t *testing.T) {
 		{name: "all pods are ready", script: procedures[0], updates: true},
 		{name: "a pod is down", script: procedures[0], down: true},
 		{name: "the change repairs a pod", script: procedures[1], down: true, updates: true},
-		{name: "no procedure", script: "kubectl apply -f examples/kubernetes/seqd.yaml", down: true, updates: true, lostQuorum: true},
+		{name: "no procedure", script: "kubectl apply -f examples/kubernetes/seqd.yaml",
+			down: true, updates: true, lostQuorum: true},
 	} {
 		if step.down && p.running["seqd-0"] != nil {
 			p.stop("seqd-0")
@@ -123,7 +125,8 @@ func TestPodRollout(t *testing.T) {
 		c := &controller{pods: p}
 		before := p.revision
 		if finished := c.enter(step.script); finished != step.updates || c.lostQuorum != step.lostQuorum {
-			t.Fatalf("%s: finished: %t, lost quorum: %t; want %t and %t", step.name, finished, c.lostQuorum, step.updates, step.lostQuorum)
+			t.Fatalf("%s: finished: %t, lost quorum: %t; want %t and %t",
+				step.name, finished, c.lostQuorum, step.updates, step.lostQuorum)
 		}
 
 		for name, x := range p.running {

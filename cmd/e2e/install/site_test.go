@@ -32,7 +32,8 @@ const (
 
 // addresses replaces the host names of the manual. The addresses exist only in the site's own network.
 var addresses = strings.NewReplacer("db.example.org", "192.0.2.1", "db1.example.org", "192.0.2.1",
-	"db2.example.org", "192.0.2.2", "db3.example.org", "192.0.2.3", "pg.example.org", "192.0.2.254", "_amd64.deb", "_"+runtime.GOARCH+".deb")
+	"db2.example.org", "192.0.2.2", "db3.example.org", "192.0.2.3", "pg.example.org", "192.0.2.254",
+	"_amd64.deb", "_"+runtime.GOARCH+".deb")
 
 // site is a network of machines on which the commands of the manual are run as written. The test always
 // stands in for scp. On a machine that was not booted, it also stands in for sudo, apt and systemd.
@@ -73,14 +74,18 @@ func (s *site) newHost(name string, wantSystemd bool) *host {
 		must.OK(t, os.Chmod(h.shared, 0o755))
 		h.machine = newMachine(t, like, ownNetwork, mount{h.shared, "/mnt"})
 		if wantSystemd && (s.made == 1 || like != "/") {
-			fmt.Fprintf(os.Stderr, "\n*** %s NOTE: not using systemd-nspawn, so the test stands in for systemd, sudo and apt: %v ***\n\n", t.Name(), why)
+			fmt.Fprintf(os.Stderr,
+				"\n*** %s NOTE: not using systemd-nspawn, so the test stands in for systemd, sudo and apt: %v ***\n\n",
+				t.Name(), why)
 		}
 	}
 
 	s.made++
-	h.run(t, "sh", "-ec", `echo "seqd-operator:x:$1:$1::$2:/bin/sh" >>/etc/passwd; echo 'seqd-operator:*:1::::::' >>/etc/shadow
+	h.run(t, "sh",
+		"-ec", `echo "seqd-operator:x:$1:$1::$2:/bin/sh" >>/etc/passwd; echo 'seqd-operator:*:1::::::' >>/etc/shadow
 		mkdir -p "$2/dist" /etc/sudoers.d; chown -R "$1" "$2"
-		printf 'Defaults !fqdn\nseqd-operator ALL=(ALL) NOPASSWD: ALL\n' >/etc/sudoers.d/seqd-operator`, "sh", strconv.Itoa(operator), home)
+		printf 'Defaults !fqdn\nseqd-operator ALL=(ALL) NOPASSWD: ALL\n' >/etc/sudoers.d/seqd-operator`,
+		"sh", strconv.Itoa(operator), home)
 
 	return h
 }
@@ -89,10 +94,12 @@ func (s *site) newHost(name string, wantSystemd bool) *host {
 func (s *site) provide(n int) {
 	h := s.newHost(fmt.Sprint("db", n), true)
 	h.link = fmt.Sprint("port", s.made)
-	s.ip(s.client, fmt.Sprintf("link add %s type veth peer name eth0 netns %d", h.link, h.holder.Process.Pid), "link set "+h.link+" master bridge0 up")
+	s.ip(s.client, fmt.Sprintf("link add %s type veth peer name eth0 netns %d", h.link, h.holder.Process.Pid),
+		"link set "+h.link+" master bridge0 up")
 
 	// A replacement machine has the same hardware address, so that no ARP entry becomes stale.
-	s.ip(h, fmt.Sprintf("link set eth0 address 02:00:00:00:00:%02d up", n), fmt.Sprintf("address add 192.0.2.%d/24 dev eth0", n))
+	s.ip(h, fmt.Sprintf("link set eth0 address 02:00:00:00:00:%02d up", n),
+		fmt.Sprintf("address add 192.0.2.%d/24 dev eth0", n))
 	content, err := os.ReadFile(s.deb)
 	must.OK(s.t, err)
 	s.put(h, "dist/"+filepath.Base(s.deb), content)

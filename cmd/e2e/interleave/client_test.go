@@ -69,7 +69,8 @@ func (q *request) sql() string {
 	case block:
 		return "DO $do$ DECLARE r record; BEGIN " + text + "; END $do$"
 	case caught:
-		return "DO $do$ DECLARE r record; BEGIN " + text + "; RAISE 'undo'; EXCEPTION WHEN raise_exception THEN NULL; END $do$"
+		return "DO $do$ DECLARE r record; BEGIN " + text +
+			"; RAISE 'undo'; EXCEPTION WHEN raise_exception THEN NULL; END $do$"
 	}
 
 	return text
@@ -106,7 +107,8 @@ type client struct {
 
 // connect opens a new session.
 func (c *client) connect() error {
-	cfg, err := pgconn.ParseConfig("host=127.0.0.1 port=1 user=postgres password=x sslmode=disable dbname=" + c.database)
+	cfg, err := pgconn.ParseConfig(
+		"host=127.0.0.1 port=1 user=postgres password=x sslmode=disable dbname=" + c.database)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,11 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 	cfg.Seams.Proposing = c.jitter.delay
 	var err error
 	if clustered {
-		m.port, err = peer.Listen(peer.Config{Listen: name, Network: c, Identity: func() peer.Identity { return *identity.Load() }})
+		m.port, err = peer.Listen(peer.Config{
+			Listen:   name,
+			Network:  c,
+			Identity: func() peer.Identity { return *identity.Load() },
+		})
 		c.must(err)
 		cfg.Peer = m.port
 	}
@@ -126,7 +130,9 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 		Node:  m.node,
 		Usage: cfg.Usage,
 		Name:  name,
-		Dial:  func(addr string) forward.Client { return recordingClient{m.port.Client(addr, peer.StreamRPC), &c.sent} },
+		Dial: func(addr string) forward.Client {
+			return recordingClient{m.port.Client(addr, peer.StreamRPC), &c.sent}
+		},
 	})
 	if clustered {
 		requests := forward.NewServer(m.node)
@@ -136,7 +142,11 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 	}
 
 	logger = slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelError})) // Shows the cause of XX000.
-	m.shared = session.Config{Directory: session.NewDirectory(), Statements: session.NewStatementCache(), Logger: logger}
+	m.shared = session.Config{
+		Directory:  session.NewDirectory(),
+		Statements: session.NewStatementCache(),
+		Logger:     logger,
+	}
 	m.server = server.New(server.Config{Handler: m, Logger: logger})
 	return m
 }

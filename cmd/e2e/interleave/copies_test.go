@@ -76,7 +76,8 @@ func (r *run) copyTemplate() {
 
 		next, _ := strconv.ParseInt(row[1], 10, 64)
 		if next <= stored {
-			r.violate(nil, "copy behind its rows", "%s has rows up to ID %d, but its sequence returned %d", name, stored, next)
+			r.violate(nil, "copy behind its rows", "%s has rows up to ID %d, but its sequence returned %d",
+				name, stored, next)
 		}
 
 		r.succeeded["copy of a template"]++

@@ -124,7 +124,9 @@ func (b gatedBackend) Lock(ctx context.Context, owner uint64, id engine.Sequence
 	return b.Backend.Lock(ctx, owner, id)
 }
 
-func (b gatedBackend) LockRows(ctx context.Context, owner uint64, tag engine.LockTag, modes engine.LockModes, try bool) (bool, error) {
+func (b gatedBackend) LockRows(
+	ctx context.Context, owner uint64, tag engine.LockTag, modes engine.LockModes, try bool,
+) (bool, error) {
 	b.pass("LockRows")
 	return b.Backend.LockRows(ctx, owner, tag, modes, try)
 }
@@ -138,12 +140,16 @@ func (b gatedBackend) Commit(ctx context.Context, owner uint64, c *engine.Commit
 	return b.Backend.Commit(ctx, owner, c)
 }
 
-func (b gatedBackend) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
+func (b gatedBackend) Workers(
+	ctx context.Context, database engine.OID, q engine.WorkerRequest,
+) ([]engine.LeasedID, error) {
 	b.pass("Workers")
 	return b.Backend.Workers(ctx, database, q)
 }
 
-func (b gatedBackend) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+func (b gatedBackend) StartAllocate(
+	ctx context.Context, owner uint64, calls []engine.KeyCall, wake func(),
+) (values.PendingKeys, error) {
 	b.pass("StartAllocate")
 	return b.Backend.StartAllocate(ctx, owner, calls, wake)
 }
@@ -161,7 +167,9 @@ type gatedHandle struct {
 	*gate
 }
 
-func (h gatedHandle) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+func (h gatedHandle) StartBlock(
+	ctx context.Context, owner, n uint64, wake func(),
+) (sequence.Block, uint64, values.PendingBlock, error) {
 	h.pass("StartBlock")
 	defer h.pass("the end of StartBlock")
 	return h.Sequence.StartBlock(ctx, owner, n, wake)

@@ -33,7 +33,8 @@ type generator struct {
 	build  func(*builder)
 }
 
-var generators = slices.Concat(valueStatements, keyStatements, alterStatements, catalogStatements, tableStatements, leaseStatements)
+var generators = slices.Concat(valueStatements, keyStatements, alterStatements,
+	catalogStatements, tableStatements, leaseStatements)
 
 func generatorOf(kind string) *generator {
 	return &generators[slices.IndexFunc(generators, func(g generator) bool { return g.kind == kind })]
@@ -166,7 +167,8 @@ func (r *run) visible(c *client) (list []*object) {
 // next returns a random request.
 func (r *run) next(c *client) *request {
 	// Only a session's first temporary object creates its schema, so a session that has one is soon replaced.
-	if (c.temporary && c.conn.TxStatus() == 'I' && c.previous != ending && r.chance(0.8)) || (r.turn < turns && r.chance(r.profile.reconnects)) {
+	if (c.temporary && c.conn.TxStatus() == 'I' && c.previous != ending && r.chance(0.8)) ||
+		(r.turn < turns && r.chance(r.profile.reconnects)) {
 		r.reconnect(c)
 	}
 
@@ -243,7 +245,11 @@ func (g *builder) request() *request {
 }
 
 // remedies has the kinds of statements that end a suspension, for each missing part.
-var remedies = map[string][]string{"secret": {"secret", "secret", "secret", "RESET secret"}, "keys": {"resume"}, "position": {"resume"}}
+var remedies = map[string][]string{
+	"secret":   {"secret", "secret", "secret", "RESET secret"},
+	"keys":     {"resume"},
+	"position": {"resume"},
+}
 
 // generate adds one random kind of statement. A change is often followed by an allocation, which shows its effect, or
 // by another change of the same kind. A kind becomes rare for a sequence on which it fails.
@@ -261,7 +267,8 @@ func (g *builder) generate() {
 	}
 
 	g.use(c.focus)
-	allocate := (c.previous > keyed && c.previous != starting && g.chance(0.4)) || (c.previous == ending && g.chance(0.7))
+	allocate := (c.previous > keyed && c.previous != starting && g.chance(0.4)) ||
+		(c.previous == ending && g.chance(0.7))
 	chosen := &generators[g.weighted(func(i int) float64 {
 		if allocate && generators[i].class > keyed {
 			return 0
@@ -314,7 +321,8 @@ func (g *builder) control() {
 	switch name := fmt.Sprint(" p", level); {
 	case status == 'I':
 		if g.chance(p.begins) && !over {
-			add("BEGIN", pick(g.run, "", "", "", "", "", "", " ISOLATION LEVEL REPEATABLE READ", " ISOLATION LEVEL SERIALIZABLE"), nil)
+			add("BEGIN", pick(g.run, "", "", "", "", "", "", " ISOLATION LEVEL REPEATABLE READ",
+				" ISOLATION LEVEL SERIALIZABLE"), nil)
 		}
 	case depth > 0 && (status == 'E' || (c.previous < starting && g.chance(0.3))):
 		add("ROLLBACK TO", name, func(e *effect) {

@@ -66,7 +66,9 @@ const (
 
 // checkCoverage keeps the test from passing because its statements fail.
 func checkCoverage(t *testing.T, size, seeds int, succeeded map[string]int) {
-	kinds := append([]string{"nextval", "sweep", "copy of a template", "pause", "wait", string(prepared), string(block), string(caught)}, controlKinds...)
+	kinds := append([]string{
+		"nextval", "sweep", "copy of a template", "pause", "wait", string(prepared), string(block), string(caught),
+	}, controlKinds...)
 	if seeds >= manySeeds {
 		kinds = append(kinds, "ALTER TABLE", "suspension after a failed load", "reconnect")
 		for _, g := range generators {
@@ -98,7 +100,8 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 		stacks := make([]byte, 16<<20)
 		for s := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
 			head, _, _ := strings.Cut(s, "\n")
-			leaked := strings.Contains(s, "raft.(*deferError).Error") || strings.Contains(s, "created by github.com/hashicorp/raft.(*Raft).leaderLoop")
+			leaked := strings.Contains(s, "raft.(*deferError).Error") ||
+				strings.Contains(s, "created by github.com/hashicorp/raft.(*Raft).leaderLoop")
 			if strings.Contains(head, "synctest bubble") && !leaked {
 				panic(fmt.Sprintf("%v\n%s", p, s))
 			}

@@ -20,10 +20,12 @@ func checkLeases(leases []*lease) []violation {
 	for i, a := range leases {
 		for _, b := range leases[i+1:] {
 			if a.pool == b.pool && a.number == b.number && b.end < a.releasing && a.end < b.releasing {
-				return []violation{broken("two holders", "worker ID %d was leased at %d and at %d", a.number, a.start, b.start)}
+				return []violation{broken("two holders", "worker ID %d was leased at %d and at %d",
+					a.number, a.start, b.start)}
 			}
 			if a.token == b.token || (a.before(b.event) && a.token > b.token) {
-				return []violation{broken("token order", "the token %d from %d follows %d from %d", b.token, b.start, a.token, a.start)}
+				return []violation{broken("token order", "the token %d from %d follows %d from %d",
+					b.token, b.start, a.token, a.start)}
 			}
 		}
 	}

@@ -146,7 +146,8 @@ func (c counter) repeats() violation {
 			if b.lo > a.hi {
 				break
 			}
-			if (a.request == "" || a.request != b.request) && !mayRepeat(c.moves, a, b, b.lo) && !mayRepeat(c.moves, b, a, b.lo) {
+			if (a.request == "" || a.request != b.request) && !mayRepeat(c.moves, a, b, b.lo) &&
+				!mayRepeat(c.moves, b, a, b.lo) {
 				return broken("repeated value", "position %d went to %v and to %v", b.lo, a, b)
 			}
 		}
@@ -162,7 +163,8 @@ func (c counter) secrets() violation {
 		if b.secret == "" || b.undoneAt != 0 {
 			continue
 		}
-		if a != nil && a.secret != b.secret && rangeOf(a.lo) == rangeOf(b.lo) && !mayRepeat(c.moves, a, b, b.lo) && !mayRepeat(c.moves, b, a, a.lo) {
+		if a != nil && a.secret != b.secret && rangeOf(a.lo) == rangeOf(b.lo) &&
+			!mayRepeat(c.moves, a, b, b.lo) && !mayRepeat(c.moves, b, a, a.lo) {
 			return broken("two secrets", "%v used %s, and %v used %s", a, a.secret, b, b.secret)
 		}
 		a = b
@@ -178,7 +180,8 @@ func (c counter) requests() violation {
 			continue
 		}
 		for _, b := range c.values {
-			if a.request == b.request && a.hi != b.hi && (a.kind == allocated || a.end < b.start) && !between(c.moves, a, b, b.lo) && !between(c.moves, b, a, a.hi) {
+			if a.request == b.request && a.hi != b.hi && (a.kind == allocated || a.end < b.start) &&
+				!between(c.moves, a, b, b.lo) && !between(c.moves, b, a, a.hi) {
 				return broken("lost request", "request %s had %d from %v, and %d from %v", a.request, a.hi, a, b.hi, b)
 			}
 		}
@@ -215,7 +218,8 @@ func place(f, b *fact) string {
 func (c counter) floors() violation {
 	for _, f := range c.all(used, c.key) {
 		if b := c.below(f.hi, f, f, c.moves); b != nil {
-			return broken("used value"+place(f, b), "%v marked the positions up to %d as used, but %v got %d", f, f.hi, b, b.lo)
+			return broken("used value"+place(f, b), "%v marked the positions up to %d as used, but %v got %d",
+				f, f.hi, b, b.lo)
 		}
 	}
 	return violation{}
@@ -235,7 +239,8 @@ func (c counter) skips() violation {
 			continue
 		}
 		if b := c.below(last.hi+f.hi, last, f, c.moves); b != nil {
-			return broken("skipped value"+place(f, b), "%v skipped %d positions after %d, but %v got %d", f, f.hi, last.hi, b, b.lo)
+			return broken("skipped value"+place(f, b), "%v skipped %d positions after %d, but %v got %d",
+				f, f.hi, last.hi, b, b.lo)
 		}
 	}
 

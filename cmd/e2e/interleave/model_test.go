@@ -276,5 +276,8 @@ func (e *effect) received(o *object, first, last int64) {
 
 	o.reach(hi)
 	e.checkUsable(o, "secret", "position")
-	e.c.log = append(e.c.log, entry{object: o, fact: e.record(o, fact{kind: allocated, lo: lo, hi: hi, secret: secret})})
+	e.c.log = append(e.c.log, entry{
+		object: o,
+		fact:   e.record(o, fact{kind: allocated, lo: lo, hi: hi, secret: secret}),
+	})
 }

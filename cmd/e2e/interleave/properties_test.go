@@ -22,7 +22,8 @@ func (r *run) commit(t *transaction) {
 		if o.owner != nil { // Other sessions cannot see a temporary sequence.
 			actual = map[string]string{"exists": t.likely(o, "exists"), "name": t.likely(o, "name")}
 		}
-		if maps.Equal(o.committed, actual) && !slices.ContainsFunc(t.log, func(e entry) bool { return e.object == o && e.write != nil }) {
+		if maps.Equal(o.committed, actual) &&
+			!slices.ContainsFunc(t.log, func(e entry) bool { return e.object == o && e.write != nil }) {
 			continue
 		}
 
@@ -97,7 +98,9 @@ func (r *run) compare(t *transaction, o *object, actual map[string]string) {
 // observe returns the committed properties of all sequences, by ID. It reads the state of the node that has applied the
 // most entries, because queries on the system catalogs would take half of the test's time.
 func (r *run) observe() map[string]map[string]string {
-	n := slices.MaxFunc(r.members, func(a, b *member) int { return cmp.Compare(a.node.Applied(), b.node.Applied()) }).node
+	n := slices.MaxFunc(r.members, func(a, b *member) int {
+		return cmp.Compare(a.node.Applied(), b.node.Applied())
+	}).node
 	catalog := n.Catalog()
 	db, _ := catalog.Database("postgres")
 	seen := map[string]map[string]string{r.database.id: {"exists": "yes"}}
@@ -111,7 +114,8 @@ func (r *run) observe() map[string]map[string]string {
 			p["missing"] = cause.Missing()
 		} else if db.KeptKeys(seq.OID).Suspended && engine.CheckKeyed(seq) == nil {
 			p["missing"] = "keys"
-		} else if keys := n.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}); keys != nil && keys.Suspended() {
+		} else if keys := n.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}); keys != nil &&
+			keys.Suspended() {
 			p["missing"] = "keys"
 			r.succeeded["suspension after a failed load"]++
 		}
@@ -126,8 +130,16 @@ func (r *run) observe() map[string]map[string]string {
 func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence) map[string]string {
 	x := seq.Params
 	p := map[string]string{
-		"exists": "yes", "name": seq.Name, "persistence": string(seq.Persistence), "type": x.Type.String(), "cycle": fmt.Sprint(x.Cycle),
-		"start": fmt.Sprint(x.Start), "increment": fmt.Sprint(x.Increment), "min": fmt.Sprint(x.Min), "max": fmt.Sprint(x.Max), "cache": fmt.Sprint(x.Cache),
+		"exists":      "yes",
+		"name":        seq.Name,
+		"persistence": string(seq.Persistence),
+		"type":        x.Type.String(),
+		"cycle":       fmt.Sprint(x.Cycle),
+		"start":       fmt.Sprint(x.Start),
+		"increment":   fmt.Sprint(x.Increment),
+		"min":         fmt.Sprint(x.Min),
+		"max":         fmt.Sprint(x.Max),
+		"cache":       fmt.Sprint(x.Cache),
 	}
 
 	p["comment"], _ = db.Comment(engine.ClassRelation, seq.OID, 0)
@@ -148,7 +160,9 @@ func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence
 
 	for _, item := range seq.ACL {
 		role, ok := catalog.RoleByOID(item.Grantee)
-		for name, privilege := range map[string]acl.Privileges{"USAGE": acl.Usage, "SELECT": acl.Select, "UPDATE": acl.Update} {
+		for name, privilege := range map[string]acl.Privileges{
+			"USAGE": acl.Usage, "SELECT": acl.Select, "UPDATE": acl.Update,
+		} {
 			if ok && slices.Contains(grantees, role.Name) && item.Granted&privilege != 0 {
 				p[privilegeOf(name, role.Name)] = "yes"
 			}

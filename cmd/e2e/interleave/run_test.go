@@ -49,7 +49,12 @@ func (r *run) violate(o *object, rule, format string, args ...any) {
 func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // Time-ordered values need a date after their epoch.
 	cryptotest.SetGlobalRandom(t, seed)                                 // Determines the generated secrets.
-	r := &run{cluster: cluster{t: t}, random: rand.New(rand.NewPCG(seed, uint64(size))), succeeded: succeeded, database: newObject("database", ascending)}
+	r := &run{
+		cluster:   cluster{t: t},
+		random:    rand.New(rand.NewPCG(seed, uint64(size))),
+		succeeded: succeeded,
+		database:  newObject("database", ascending),
+	}
 	r.profile = r.newProfile()
 	r.database.committed["exists"] = "yes"
 	defer r.stop()

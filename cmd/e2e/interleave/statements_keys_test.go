@@ -59,7 +59,8 @@ func nextvals(g *builder, keys []string) {
 	for _, key := range keys {
 		calls = append(calls, keyedCall{key: g.touch(key)})
 	}
-	g.allocateKeys(fmt.Sprintf("SELECT unnest(nextvals('%s', ARRAY['%s']))", g.name, strings.Join(keys, "', '")), false, calls...)
+	g.allocateKeys(fmt.Sprintf("SELECT unnest(nextvals('%s', ARRAY['%s']))", g.name, strings.Join(keys, "', '")),
+		false, calls...)
 }
 
 func callWithRequest(g *builder, call keyedCall, repeated bool) {
@@ -72,7 +73,8 @@ func load(g *builder, call keyedCall) {
 	sql := fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%s', %d)", g.name, call.key, o.signed(position))
 	if call.request != "" {
 		position += 1_000_000 + 1000*int64(g.now) // Two requests must not have the same value.
-		sql = fmt.Sprintf("INSERT INTO sequence_requests VALUES ('%s', '%s', '%s', %d)", g.name, call.key, call.request, o.signed(position))
+		sql = fmt.Sprintf("INSERT INTO sequence_requests VALUES ('%s', '%s', '%s', %d)",
+			g.name, call.key, call.request, o.signed(position))
 	}
 
 	o.loaded[call.key] = true
@@ -105,7 +107,8 @@ func importBesideSkip(g *builder) {
 	o.importer = g.c
 	o.excludesCycle = true
 
-	g.add(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%s', %d)", g.name, key, o.signed(position)), func(e *effect) {
+	g.add(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%s', %d)",
+		g.name, key, o.signed(position)), func(e *effect) {
 		e.pending(o, fact{kind: used, key: key, hi: position})
 		e.write(o, true, []string{"missing", ""})
 	})
@@ -115,12 +118,14 @@ func importBesideSkip(g *builder) {
 func failLoad(g *builder) {
 	g.alone = true
 	g.global("SET check_function_bodies = off", nil)
-	g.global(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', 'lost', %d), ('%[1]s', NULL, 1)", g.name, g.o.signed(50)), nil)
+	g.global(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', 'lost', %d), ('%[1]s', NULL, 1)",
+		g.name, g.o.signed(50)), nil)
 }
 
 func deleteKey(g *builder) {
 	o, key := g.o, pick(g.run, g.o.keys...)
-	g.add(fmt.Sprintf("DELETE FROM sequence_keys WHERE sequence = '%s'::regclass AND key = '%s'", g.name, key), func(e *effect) {
+	g.add(fmt.Sprintf("DELETE FROM sequence_keys WHERE sequence = '%s'::regclass AND key = '%s'",
+		g.name, key), func(e *effect) {
 		e.deferred(o, moved, key)
 	})
 }
@@ -137,7 +142,12 @@ func dropExtension(g *builder, cascade string) {
 		if cascade != "" {
 			e.c.log = append(e.c.log, entry{commit: func() {
 				for _, o := range e.objects { // This includes the sequences that were created after the statement.
-					e.record(o, fact{event: event{noSession, e.n, e.start, e.tick()}, kind: moved, key: allKeys, lo: -1 << 63})
+					e.record(o, fact{
+						event: event{noSession, e.n, e.start, e.tick()},
+						kind:  moved,
+						key:   allKeys,
+						lo:    -1 << 63,
+					})
 				}
 			}})
 			e.setWhere("exists", "yes", "missing", anything)

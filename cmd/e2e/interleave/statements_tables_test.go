@@ -36,7 +36,8 @@ func recreate(g *builder) {
 	g.add(fmt.Sprintf("CREATE SEQUENCE %s START %d", name, position), func(e *effect) {
 		cleared := []string{"comment", "audit", "retain"}
 		for _, role := range grantees {
-			cleared = append(cleared, privilegeOf("USAGE", role), privilegeOf("SELECT", role), privilegeOf("UPDATE", role))
+			cleared = append(cleared, privilegeOf("USAGE", role), privilegeOf("SELECT", role),
+				privilegeOf("UPDATE", role))
 		}
 
 		for _, property := range slices.Concat(cleared, unpredicted) {

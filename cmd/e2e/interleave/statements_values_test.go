@@ -73,7 +73,8 @@ func loadPosition(g *builder) {
 	g.alone = true
 	o.reach(position)
 
-	g.add(fmt.Sprintf("SELECT pg_catalog.setval('%s.%s', %d, true);", g.c.likely(o, "schema"), g.name, o.signed(position)), func(e *effect) {
+	g.add(fmt.Sprintf("SELECT pg_catalog.setval('%s.%s', %d, true);",
+		g.c.likely(o, "schema"), g.name, o.signed(position)), func(e *effect) {
 		if o.family == shuffled {
 			e.rewrite(o)
 		}
@@ -152,10 +153,12 @@ func (o *object) beforeOffset(start, increment string, skip int64) int64 {
 var valueStatements = []generator{
 	{"nextval", allocating, 6, func(g *builder) { g.allocate("SELECT nextval('" + g.name + "')") }},
 	{"generate_series", allocating, 2, func(g *builder) { series(g, pick(g.run, 2, 5, 40)) }},
-	{"column default", allocating, 2, func(g *builder) { g.allocate("INSERT INTO " + g.o.id + "_t (note) VALUES (1), (2) RETURNING id") }},
+	{"column default", allocating, 2,
+		func(g *builder) { g.allocate("INSERT INTO " + g.o.id + "_t (note) VALUES (1), (2) RETURNING id") }},
 	{"nextval_range", allocating, 1, func(g *builder) {
 		o := g.o
-		g.add(fmt.Sprintf("SELECT first, last FROM seqd.nextval_range('%s', %d)", g.name, pick(g.run, 1, 7, 50)), func(e *effect) {
+		g.add(fmt.Sprintf("SELECT first, last FROM seqd.nextval_range('%s', %d)",
+			g.name, pick(g.run, 1, 7, 50)), func(e *effect) {
 			e.received(o, e.number(0, 0), e.number(0, 1))
 		})
 	}},

@@ -22,7 +22,8 @@ func check(invoices []invoice, printed map[string][]string, counters map[string]
 		numbers[i.Key] = append(numbers[i.Key], i.Number)
 		want := fmt.Sprintf("INV-%s-%06d", path.Base(i.Key), i.Number)
 		if got := printed[i.ID]; slices.ContainsFunc(got, func(number string) bool { return number != want }) {
-			problems = append(problems, fmt.Sprintf("%s has the number %s, but the workers printed %s", i.ID, want, got))
+			problems = append(problems, fmt.Sprintf("%s has the number %s, but the workers printed %s",
+				i.ID, want, got))
 		}
 	}
 
@@ -36,7 +37,8 @@ func check(invoices []invoice, printed map[string][]string, counters map[string]
 		}
 
 		if counters[key] != int64(len(all)) {
-			problems = append(problems, fmt.Sprintf("%s has %d invoices, but its counter is at %d", key, len(all), counters[key]))
+			problems = append(problems, fmt.Sprintf("%s has %d invoices, but its counter is at %d",
+				key, len(all), counters[key]))
 		}
 	}
 

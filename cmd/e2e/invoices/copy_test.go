@@ -18,7 +18,8 @@ func TestCopiedGoExamplesBuild(t *testing.T) {
 
 	dir := t.TempDir()
 	must.OK(t, os.CopyFS(dir, os.DirFS(manual.Path(t, "examples/go"))))
-	must.OK(t, os.WriteFile(filepath.Join(dir, "user.go"), []byte("package main\n\nvar _, _ = nextval, Sequence{}\n"), 0o644))
+	must.OK(t, os.WriteFile(filepath.Join(dir, "user.go"),
+		[]byte("package main\n\nvar _, _ = nextval, Sequence{}\n"), 0o644))
 	build := testenv.Tool("go", "build")
 	build.Dir = dir
 

@@ -85,7 +85,8 @@ func startSite(t *testing.T) *site {
 	s.postgres = pgserver.ForTest(t, pgserver.Options{})
 	s.cluster = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
 	script := seqdserver.Sources(t, manual.Path(t, "examples/sql/invoices.sql"))
-	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+s.postgres.DSN("postgres"), "-f", "-", s.cluster.DSN(0))
+	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+s.postgres.DSN("postgres"),
+		"-f", "-", s.cluster.DSN(0))
 	must.OK(t, err)
 	must.OK(t, s.cluster.AwaitApplied())
 
@@ -143,8 +144,10 @@ func (s *site) checkInvoices(t *testing.T) {
 	}
 
 	if s.faults[dropped] == 0 || repeated == 0 {
-		t.Errorf("%d responses were dropped and %d invoices were printed repeatedly; want some of each", s.faults[dropped], repeated)
+		t.Errorf("%d responses were dropped and %d invoices were printed repeatedly; want some of each",
+			s.faults[dropped], repeated)
 	}
 
-	t.Logf("%d invoices with %d keys, %d printed repeatedly; faults: %v", len(invoices), len(counters), repeated, s.faults)
+	t.Logf("%d invoices with %d keys, %d printed repeatedly; faults: %v",
+		len(invoices), len(counters), repeated, s.faults)
 }

@@ -142,7 +142,8 @@ func pythonProgram(t *testing.T) program {
 	must.OK(t, writeFiles(dir, files))
 	socket := filepath.Join(dir, "socket")
 	ready := make(chan struct{})
-	cmd := exec.Command(clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/fork.py"), socket, filepath.Join(dir, "invoices.py"))
+	cmd := exec.Command(clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/fork.py"),
+		socket, filepath.Join(dir, "invoices.py"))
 	cmd.Env = append(proc.Environment(), "LC_ALL=C.UTF-8")
 
 	server, err := proc.Start(cmd, syscall.SIGKILL, func(line string) {
@@ -162,7 +163,10 @@ func pythonProgram(t *testing.T) program {
 		t.Fatal("fork.py did not start")
 	}
 
-	return program{"Python", func(sockets string, args []string) (*process, error) { return fork(socket, sockets, args) }}
+	return program{
+		"Python",
+		func(sockets string, args []string) (*process, error) { return fork(socket, sockets, args) },
+	}
 }
 
 // fork asks testdata/fork.py for a process.

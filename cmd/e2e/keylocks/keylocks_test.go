@@ -174,7 +174,11 @@ func TestLoadWaitsForItsOwnSequence(t *testing.T) {
 }
 
 func TestRolledBackTableSuppliesNothing(t *testing.T) {
-	for end, want := range map[string]string{"ROLLBACK": "keys_unknown", "ROLLBACK TO p; COMMIT": "keys_unknown", "SAVEPOINT q; ROLLBACK TO q; COMMIT": "none"} {
+	for end, want := range map[string]string{
+		"ROLLBACK":                           "keys_unknown",
+		"ROLLBACK TO p; COMMIT":              "keys_unknown",
+		"SAVEPOINT q; ROLLBACK TO q; COMMIT": "none",
+	} {
 		a, b := start(t)
 		a.expect(setUp+"; CREATE SEQUENCE other", "")
 		a.expect(dumpHeader, "")
@@ -247,9 +251,12 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 	}
 
 	for _, sql := range []string{
-		"DROP TABLE T", "TRUNCATE T", "ALTER TABLE T DISABLE TRIGGER ALL", "ALTER TABLE T RENAME TO x", "ALTER TABLE T OWNER TO a",
-		"ALTER TABLE T SET UNLOGGED", "ALTER TABLE T SET SCHEMA a", "ALTER TABLE T RENAME key TO x", "CREATE INDEX ON T (key)",
-		"REINDEX TABLE T", "COMMENT ON TABLE T IS ''", "DROP EXTENSION seqd_keys CASCADE", "DROP INDEX public.sequence_keys_pkey",
+		"DROP TABLE T", "TRUNCATE T", "ALTER TABLE T DISABLE TRIGGER ALL",
+		"ALTER TABLE T RENAME TO x", "ALTER TABLE T OWNER TO a",
+		"ALTER TABLE T SET UNLOGGED", "ALTER TABLE T SET SCHEMA a", "ALTER TABLE T RENAME key TO x",
+		"CREATE INDEX ON T (key)",
+		"REINDEX TABLE T", "COMMENT ON TABLE T IS ''", "DROP EXTENSION seqd_keys CASCADE",
+		"DROP INDEX public.sequence_keys_pkey",
 		"ALTER INDEX public.sequence_keys_pkey RENAME TO x", "DROP SCHEMA public CASCADE",
 		"CREATE TABLE a.t (s regclass, k text, FOREIGN KEY (s, k) REFERENCES T)",
 		"CREATE FUNCTION a.f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN END'; CREATE TRIGGER x AFTER INSERT ON T EXECUTE FUNCTION a.f()",
@@ -354,14 +361,17 @@ func TestLoadBesideAnOffset(t *testing.T) {
 // holder then asks for the other one, which must not cause a deadlock.
 func TestWaitingForKeysBlocksNoNextval(t *testing.T) {
 	const skip, nextval = "SELECT seqd.resume_keys('t_id_seq', skip => 10)", "SELECT nextval('t_id_seq')"
-	const load, lockSequence = "INSERT INTO sequence_keys VALUES ('t_id_seq', 'k', 1)", "ALTER SEQUENCE t_id_seq CACHE 1"
+	const load, lockSequence = "INSERT INTO sequence_keys VALUES ('t_id_seq', 'k', 1)",
+		"ALTER SEQUENCE t_id_seq CACHE 1"
 
 	holder, waiter := start(t)
 	holder.expect(setUp+"; CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)", "")
 
 	increment := 1
 	for _, needsBoth := range []string{
-		"ALTER SEQUENCE t_id_seq INCREMENT %d", "ALTER TABLE t ALTER id SET INCREMENT %d", "SELECT seqd.resume('t_id_seq', skip => %d)",
+		"ALTER SEQUENCE t_id_seq INCREMENT %d",
+		"ALTER TABLE t ALTER id SET INCREMENT %d",
+		"SELECT seqd.resume('t_id_seq', skip => %d)",
 	} {
 		for _, held := range [][2]string{{skip, nextval}, {lockSequence, skip}, {lockSequence, load}} {
 			increment++
@@ -398,8 +408,11 @@ func TestOpenLoadDelaysNoOtherStatement(t *testing.T) {
 
 	b.expect("SET lock_timeout = '2s'", "")
 	for _, sql := range []string{
-		"INSERT INTO sequence_keys VALUES ('s', 'other', 1); SELECT seqd.resume('s', skip => 5000)", "SELECT seqd.remove_key_offset('s')",
-		"ALTER SEQUENCE s CACHE 5; ALTER SEQUENCE s INCREMENT 10", "SELECT seqd.resume_keys('s', skip => 10)", "ALTER SEQUENCE s INCREMENT 1",
+		"INSERT INTO sequence_keys VALUES ('s', 'other', 1); SELECT seqd.resume('s', skip => 5000)",
+		"SELECT seqd.remove_key_offset('s')",
+		"ALTER SEQUENCE s CACHE 5; ALTER SEQUENCE s INCREMENT 10",
+		"SELECT seqd.resume_keys('s', skip => 10)",
+		"ALTER SEQUENCE s INCREMENT 1",
 	} {
 		b.expect(sql, "")
 	}

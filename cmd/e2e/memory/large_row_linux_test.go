@@ -89,8 +89,10 @@ func TestLargeStoredValues(t *testing.T) {
 	}
 
 	t.Run("values are sent unchanged", func(t *testing.T) {
-		r := c.ExecParams(t.Context(), "SELECT v, n, b, j, cardinality(a), e FROM t", nil, nil, nil, []int16{0, 0, 1, 0, 0, 0}).Read()
-		want := []string{" " + strings.Repeat("x", 500000), "", strings.Repeat("y", 70000), `"` + strings.Repeat("z", 70000) + `"`, "1000", ""}
+		r := c.ExecParams(t.Context(), "SELECT v, n, b, j, cardinality(a), e FROM t", nil,
+			nil, nil, []int16{0, 0, 1, 0, 0, 0}).Read()
+		want := []string{" " + strings.Repeat("x", 500000), "", strings.Repeat("y", 70000),
+			`"` + strings.Repeat("z", 70000) + `"`, "1000", ""}
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
@@ -109,7 +111,8 @@ func TestLargeStoredValues(t *testing.T) {
 	})
 
 	t.Run("a part of a stored value is not charged", func(t *testing.T) {
-		err := query(strings.Repeat("SELECT ltrim(v) IS NULL, substr(v, 2) IS NULL, v::varchar IS NULL FROM t;", 30))(t, c)
+		err := query(strings.Repeat("SELECT ltrim(v) IS NULL, substr(v, 2) IS NULL, v::varchar IS NULL FROM t;",
+			30))(t, c)
 		if err != nil {
 			t.Error(err)
 		}

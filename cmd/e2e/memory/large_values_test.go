@@ -99,7 +99,8 @@ func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 
 	// The role's comments count, although its tables are small.
 	fill(t, c, "CREATE TABLE t# (); COMMENT ON TABLE t# IS '"+strings.Repeat("x", 100_000)+"'")
-	fill(t, c, "COMMENT ON TABLE t0 IS NULL; COMMENT ON TABLE t0 IS '"+strings.Repeat("x", 100_000)+"'; CREATE TABLE u# (a int, b int, c int, d int)")
+	fill(t, c, "COMMENT ON TABLE t0 IS NULL; COMMENT ON TABLE t0 IS '"+strings.Repeat("x", 100_000)+
+		"'; CREATE TABLE u# (a int, b int, c int, d int)")
 	fill(t, c, "CREATE SEQUENCE s#")
 	expect(t, c, "SET ROLE small; CREATE TABLE mine (id serial PRIMARY KEY); COMMENT ON TABLE mine IS 'small'", "")
 	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 20_000)+"'", "")

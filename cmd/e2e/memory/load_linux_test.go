@@ -39,12 +39,16 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 	must.OK(t, err)
 	defer log.Close()
 
-	server, err := memorylimit.Start(limit, seqdserver.Options{Log: log, Args: []string{"--table-memory", fmt.Sprint(limit / 16)}})
+	server, err := memorylimit.Start(limit, seqdserver.Options{
+		Log:  log,
+		Args: []string{"--table-memory", fmt.Sprint(limit / 16)},
+	})
 	must.OK(t, err)
 	defer server.Close()
 
 	if server.NoCgroup != nil {
-		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s uses a watchdog instead of a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
+		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s uses a watchdog instead of a cgroup: %v ***\n\n",
+			t.Name(), server.NoCgroup)
 	}
 
 	opts.Addr = server.Addr()

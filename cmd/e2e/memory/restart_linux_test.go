@@ -21,9 +21,11 @@ func TestFullNodeRestarts(t *testing.T) {
 
 	// Fill the node without a memory limit, which is faster.
 	first := seqdserver.ForTest(t, opts)
-	insert := fmt.Sprintf("BEGIN; INSERT INTO t SELECT #, repeat('x', 64000) FROM generate_series(1, %d); COMMIT;", rows/40)
+	insert := fmt.Sprintf("BEGIN; INSERT INTO t SELECT #, repeat('x', 64000) FROM generate_series(1, %d); COMMIT;",
+		rows/40)
 	update := "BEGIN; UPDATE t SET v = v WHERE part = #; COMMIT;"
-	must.OK(t, query("CREATE TABLE t (part int, v text);"+numbered(insert, 40)+numbered(update, 10))(t, connect(t, first)))
+	must.OK(t,
+		query("CREATE TABLE t (part int, v text);"+numbered(insert, 40)+numbered(update, 10))(t, connect(t, first)))
 	must.OK(t, first.Kill9())
 
 	server, err := memorylimit.Start(limit, opts)
@@ -33,7 +35,8 @@ func TestFullNodeRestarts(t *testing.T) {
 	defer server.Close()
 
 	if server.NoCgroup != nil {
-		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s cannot limit the memory during startup without a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
+		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s cannot limit the memory during startup without a cgroup: %v ***\n\n",
+			t.Name(), server.NoCgroup)
 	}
 
 	results, err := connect(t, server.Server).Exec(t.Context(), "SELECT count(*) FROM t").ReadAll()

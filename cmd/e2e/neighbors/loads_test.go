@@ -97,7 +97,8 @@ func (n *neighbor) callOwnKey() {
 func (n *neighbor) importRequests() {
 	n.count++
 	first := n.count * 7919 % 100003 * 100
-	n.conn.Exec(fmt.Sprintf("INSERT INTO sequence_requests SELECT 'c', 'k', 'new' || i, i FROM generate_series(%d, %d) i", first, first+99))
+	n.conn.Exec(fmt.Sprintf("INSERT INTO sequence_requests SELECT 'c', 'k', 'new' || i, i FROM generate_series(%d, %d) i",
+		first, first+99))
 }
 
 // fillKeys creates keys until they are rejected.

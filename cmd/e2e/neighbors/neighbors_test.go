@@ -39,7 +39,11 @@ func TestCallsSucceedBesideNeighbor(t *testing.T) {
 
 // callBeside runs a load and the calls on the last node of a new cluster.
 func callBeside(t *testing.T, l load, nodes int) {
-	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir(), Args: l.flags})
+	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
+		Nodes:   nodes,
+		DataDir: t.TempDir(),
+		Args:    l.flags,
+	})
 	dsn := cluster.DSN(nodes - 1)
 	sqltest.Run(t, dsn, schema)
 

@@ -85,7 +85,8 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 
 	// A wait that ends when the node returns. The first request that the node reads must not get an old value.
 	done := admin.startWaiting("DROP SEQUENCE dropped", silent)
-	n := sqltest.Column[int64](connect(t, c.DSN(leader)).Conn, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]
+	n := sqltest.Column[int64](connect(t, c.DSN(leader)).Conn,
+		"SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]
 	if n != 1 {
 		t.Errorf("pg_stat_activity shows %d OfflineLease waits, want 1", n)
 	}

@@ -38,8 +38,12 @@ type cluster struct {
 func startCluster(t *testing.T) cluster {
 	t.Helper()
 	rules := filepath.Join(t.TempDir(), "pg_hba.conf")
-	must.OK(t, os.WriteFile(rules, []byte("host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"), 0o600))
-	o := seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--hba-file", rules, "--admin-listen", "127.0.0.1:0"}}
+	must.OK(t, os.WriteFile(rules,
+		[]byte("host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"), 0o600))
+	o := seqdserver.ClusterOptions{
+		DataDir: t.TempDir(),
+		Args:    []string{"--hba-file", rules, "--admin-listen", "127.0.0.1:0"},
+	}
 	return cluster{seqdserver.ClusterForTest(t, o), t}
 }
 

@@ -96,7 +96,9 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 		wantError(t, sql, probe.TryExec(sql), "57014")
 	}
 
-	sqltest.Eventually(t, "the short lease expires", func() bool { return probe.TryExec("SELECT nextval('short')") != nil })
+	sqltest.Eventually(t, "the short lease expires", func() bool {
+		return probe.TryExec("SELECT nextval('short')") != nil
+	})
 	wantError(t, "nextval after the period", probe.TryExec("SELECT nextval('short')"), "57014")
 }
 
@@ -124,7 +126,9 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	checkOutage(t, c.DSN(idle), seen)
 	must.OK(t, c.Resume(leader))
 	must.OK(t, c.Resume(other))
-	sqltest.Eventually(t, "the cluster has recovered", func() bool { return admin.TryExec("SELECT nextval('strict')") == nil })
+	sqltest.Eventually(t, "the cluster has recovered", func() bool {
+		return admin.TryExec("SELECT nextval('strict')") == nil
+	})
 
 	// The leader loses both followers, and keeps its sessions.
 	leader, follower, other := c.roles()

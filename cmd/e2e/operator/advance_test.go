@@ -57,7 +57,8 @@ func (w *world) isGapless(about subject) bool {
 // writeIDsFile writes a file that lists the given sequences. The script appends each database separately, because an
 // excerpt does not create them all.
 func (w *world) writeIDsFile(listed []subject) {
-	text := fmt.Sprintf("seqd: %s\ndatabases:\n  app: %s\nsequences:\n", w.runningNode().dsn(homeDatabase), w.postgres.DSN("postgres"))
+	text := fmt.Sprintf("seqd: %s\ndatabases:\n  app: %s\nsequences:\n",
+		w.runningNode().dsn(homeDatabase), w.postgres.DSN("postgres"))
 	w.writeFile(idsFile, text)
 
 	for _, db := range w.databases {
@@ -90,7 +91,8 @@ func (w *world) entry(about subject) string {
 		keys += "\n    queries-without-key: none"
 	}
 
-	return fmt.Sprintf("  %s:\n    keys: %s\n    queries: {app: '%s'}\n", about.fullName(), keys, fmt.Sprintf(query, about.table()))
+	return fmt.Sprintf("  %s:\n    keys: %s\n    queries: {app: '%s'}\n",
+		about.fullName(), keys, fmt.Sprintf(query, about.table()))
 }
 
 // advanceReport is the output of seqd advance --json.
@@ -101,7 +103,9 @@ type advanceReport struct {
 
 // runAdvance runs seqd advance, and requires an exit status. It first passes each sequence's status to accepts, so that a
 // violation has the script for that sequence.
-func (w *world) runAdvance(exit int, accepts func(about subject, status string) bool, flags ...string) (report advanceReport) {
+func (w *world) runAdvance(
+	exit int, accepts func(about subject, status string) bool, flags ...string,
+) (report advanceReport) {
 	out, err := w.command(subject{}, append([]string{"seqd", "advance", idsFile, "--json"}, flags...)...)
 	_, object, _ := strings.Cut(out, "{\n") // Progress messages may come first.
 	if json.Unmarshal([]byte("{"+object), &report) != nil || len(report.Results) == 0 {
@@ -137,7 +141,9 @@ func (w *world) killAdvance(flags ...string) {
 // checkHealthyCluster requires that seqd advance --check reports none of the sequences that serve.
 func (w *world) checkHealthyCluster() {
 	w.storeAll()
-	w.writeIDsFile(slices.DeleteFunc(w.subjects(), func(s subject) bool { return !s.lineage().mustServe || s.lineage().spoiled }))
+	w.writeIDsFile(slices.DeleteFunc(w.subjects(), func(s subject) bool {
+		return !s.lineage().mustServe || s.lineage().spoiled
+	}))
 	w.runAdvance(0, func(_ subject, status string) bool { return status == "ok" }, "--check")
 	w.useAll()
 }
@@ -205,7 +211,8 @@ func (w *world) outrun() {
 			w.moveToNewRange(about)
 		}
 		if !k.keyed { // If the sequence does not serve, useAll reports it.
-			_, _ = w.call(about, fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", k.sequence(), outrunBatch))
+			_, _ = w.call(about, fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)",
+				k.sequence(), outrunBatch))
 		}
 	}
 

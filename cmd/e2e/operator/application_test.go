@@ -125,7 +125,8 @@ func (w *world) repeatRequest(about subject) {
 	if len(others) > 0 {
 		w.record(about, n, l.lastRequest, others)
 		if l.mustRemember {
-			w.violation(about, "has forgotten a request", fmt.Sprintf("it returned %v instead of %v", others, l.lastAnswer))
+			w.violation(about, "has forgotten a request", fmt.Sprintf("it returned %v instead of %v",
+				others, l.lastAnswer))
 		}
 	}
 

@@ -79,7 +79,8 @@ func (w *world) createArchive() {
 
 // setURL lists the given hosts in the URL that the nodes use from their next start.
 func (w *world) setURL(hosts ...string) {
-	w.archive.url = fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", strings.Join(hosts, ","), w.archive.databases[len(w.archive.databases)-1])
+	w.archive.url = fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", strings.Join(hosts, ","),
+		w.archive.databases[len(w.archive.databases)-1])
 }
 
 // dropArchives leaves PostgreSQL running and empty for the next world.
@@ -90,7 +91,8 @@ func (w *world) dropArchives() {
 	}
 
 	for _, name := range w.archive.databases {
-		drop := w.prepare(context.Background(), "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "DROP DATABASE "+name+" (FORCE)")
+		drop := w.prepare(context.Background(), "psql", "-Xq", w.postgres.DSN("postgres"),
+			"-c", "DROP DATABASE "+name+" (FORCE)")
 		must.OK(w.t, drop.Run())
 	}
 }
@@ -246,7 +248,9 @@ func (w *world) restoreArchive() {
 	}
 
 	// No step reverts PostgreSQL without letting the cluster repair the archive, so a restart has lost nothing.
-	restarted := slices.ContainsFunc(w.nodes, func(n *node) bool { return strings.Contains(n.process.Tail(), "has restarted since") })
+	restarted := slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return strings.Contains(n.process.Tail(), "has restarted since")
+	})
 	w.stop(w.nodes...)
 	w.archive.restore = id
 

@@ -155,7 +155,8 @@ func (a *application) store(series, document string, rows [][][]byte, excused bo
 		case excused:
 			a.nExcused++
 		default:
-			a.twice = append(a.twice, fmt.Sprintf("%d of %s, for the documents %s and %s", number, series, owner, document))
+			a.twice = append(a.twice, fmt.Sprintf("%d of %s, for the documents %s and %s",
+				number, series, owner, document))
 		}
 	}
 }
@@ -187,6 +188,7 @@ func (a *application) writeTable(t *testing.T, shop *pgserver.Server) {
 
 	conn := sqltest.Connect(t, shop.DSN("postgres"))
 	conn.Exec("DROP TABLE IF EXISTS ids; CREATE TABLE ids (series text, document text, number bigint)")
-	_, err := conn.CopyFrom(t.Context(), pgx.Identifier{"ids"}, []string{"series", "document", "number"}, pgx.CopyFromRows(rows))
+	_, err := conn.CopyFrom(t.Context(), pgx.Identifier{"ids"}, []string{"series", "document", "number"},
+		pgx.CopyFromRows(rows))
 	must.OK(t, err)
 }

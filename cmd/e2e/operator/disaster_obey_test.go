@@ -23,15 +23,20 @@ type rule struct {
 
 // rules are tried in order.
 var rules = []rule{
-	{"start PostgreSQL", `archive`, func(d *disaster) bool { return d.archive.down }, func(d *disaster, _ []string) { d.startPostgres() }},
-	{"drop the table", `If you have restored or recovered this cluster .* drop the table`, (*disaster).hasFounded, (*disaster).dropTable},
+	{"start PostgreSQL", `archive`, func(d *disaster) bool { return d.archive.down },
+		func(d *disaster, _ []string) { d.startPostgres() }},
+	{"drop the table", `If you have restored or recovered this cluster .* drop the table`,
+		(*disaster).hasFounded, (*disaster).dropTable},
 	{"attach again", `To attach again, drop the table`, nil, (*disaster).dropTable},
 	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
-	{"replace outdated data", `(is fenced|lost commits|cluster lacks|created by)` + linkToTable, nil, (*disaster).followTable},
+	{"replace outdated data", `(is fenced|lost commits|cluster lacks|created by)` + linkToTable,
+		nil, (*disaster).followTable},
 	{"merge as in 0.7.0", `runbook.md#commits-lost`, nil, (*disaster).followTable},
-	{"start nodes", `is down|nodes that are down|nothing listens`, func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
+	{"start nodes", `is down|nodes that are down|nothing listens`,
+		func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
 	{"replace lost nodes", `lost their data` + linkToTable, (*disaster).mostAreLost, (*disaster).followTable},
-	{"start after a total loss", `nothing listens`, func(d *disaster) bool { return len(d.remaining()) == 0 }, (*disaster).followTable},
+	{"start after a total loss", `nothing listens`, func(d *disaster) bool { return len(d.remaining()) == 0 },
+		(*disaster).followTable},
 	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
 }
 
@@ -159,7 +164,8 @@ func (d *disaster) restoreFromArchive(match []string) {
 func (d *disaster) hasFounded() bool { return d.founded }
 
 func (d *disaster) dropTable([]string) {
-	d.mustCommand(subject{}, "psql", "-Xq", d.postgres.DSN(d.archive.databases[0]), "-c", "DROP TABLE IF EXISTS seqd_archive")
+	d.mustCommand(subject{}, "psql", "-Xq", d.postgres.DSN(d.archive.databases[0]),
+		"-c", "DROP TABLE IF EXISTS seqd_archive")
 	d.detached = false // The nodes create a new archive.
 }
 

@@ -56,13 +56,18 @@ var aimedPlans = []plan{
 }
 
 func (w *world) randomPlan() plan {
-	p := plan{name: "random", nodes: make([]nodeFault, pick(w, []int{1, clusterSize, clusterSize, clusterSize, clusterSize}))}
+	p := plan{
+		name:  "random",
+		nodes: make([]nodeFault, pick(w, []int{1, clusterSize, clusterSize, clusterSize, clusterSize})),
+	}
 	for i := range p.nodes {
 		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, lost, lost})
 	}
 
 	if w.archived {
-		p.postgres = pick(w, []postgresFault{undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver})
+		p.postgres = pick(w, []postgresFault{
+			undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver,
+		})
 	}
 
 	return p
@@ -193,7 +198,8 @@ func (d *disaster) live() (outcome string) {
 
 	repeats, excused := d.app.repeats()
 	if len(repeats) > 0 {
-		d.giveUp(subject{}, "%d IDs were returned twice after the actions %q, such as %s", len(repeats), d.actions, repeats[0])
+		d.giveUp(subject{}, "%d IDs were returned twice after the actions %q, such as %s",
+			len(repeats), d.actions, repeats[0])
 	}
 
 	if d.plan.needs != "" && !slices.Contains(d.actions, d.plan.needs) {
@@ -318,7 +324,9 @@ func TestExceptionsAreInTheManual(t *testing.T) {
 	declared := manual.Section(t, "docs/guarantee.md", "Exceptions")
 	declared = regexp.MustCompile(`\s+`).ReplaceAllString(declared, " ")
 
-	for _, f := range []postgresFault{"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver} {
+	for _, f := range []postgresFault{
+		"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver,
+	} {
 		name := (plan{nodes: []nodeFault{reverted, lags}, postgres: f}).exception()
 		if !strings.Contains(declared, name) {
 			t.Errorf("the manual lacks the exception %q", name)

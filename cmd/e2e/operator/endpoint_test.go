@@ -60,9 +60,11 @@ func (w *world) swapServers() {
 
 // endpointSteps replace the step "drill", because an endpoint never leads to a drill's server.
 var endpointSteps = []step{
-	{name: "move-and-revert", take: loaded((*world).moveEndpoint, (*world).copyOutdatedDisks, (*world).revertAll, (*world).rebuildStandby)},
+	{name: "move-and-revert",
+		take: loaded((*world).moveEndpoint, (*world).copyOutdatedDisks, (*world).revertAll, (*world).rebuildStandby)},
 	{name: "move-and-lose-all", take: loaded((*world).moveEndpoint, (*world).restoreArchive, (*world).rebuildStandby)},
-	{name: "move-and-roll-back", take: loaded((*world).moveEndpoint, (*world).swapServers, (*world).awaitRecords, (*world).rebuildStandby)},
+	{name: "move-and-roll-back",
+		take: loaded((*world).moveEndpoint, (*world).swapServers, (*world).awaitRecords, (*world).rebuildStandby)},
 	{name: "demote", take: loaded((*world).demote, (*world).disturb, (*world).rebuildStandby)},
 }
 

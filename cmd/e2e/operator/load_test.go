@@ -97,7 +97,8 @@ var counters = []counter{
 		name: "Schema changes", pause: 10 * callPause,
 		change: "CREATE SEQUENCE IF NOT EXISTS deployed.s$n; SELECT count(*) FROM pg_sequences WHERE schemaname = 'deployed'",
 	},
-	{name: "Worker IDs", pause: 10 * callPause, gaps: true, change: "SELECT number + 1 FROM seqd.lease('workers', '1 hour')"},
+	{name: "Worker IDs", pause: 10 * callPause, gaps: true,
+		change: "SELECT number + 1 FROM seqd.lease('workers', '1 hour')"},
 }
 
 // advance tries to make the next change, and reports whether seqd has confirmed it.

@@ -76,7 +76,12 @@ func (r *run) runWorlds(t *testing.T) {
 func newRun(t *testing.T, archived bool) *run {
 	t.Parallel()
 
-	r := &run{postgresBin: pgserver.Require(t), seqdBin: seqdserver.BinaryForTest(t), tally: newTally(), archived: archived}
+	r := &run{
+		postgresBin: pgserver.Require(t),
+		seqdBin:     seqdserver.BinaryForTest(t),
+		tally:       newTally(),
+		archived:    archived,
+	}
 	r.firstSeed = testskip.Seed(t)
 	if minutes, set := testskip.Scale(t); set {
 		r.duration = time.Duration(minutes * float64(time.Minute))
@@ -102,7 +107,8 @@ func newRun(t *testing.T, archived bool) *run {
 			(s.optional && r.short() && r.selected.String() == "")
 	})
 	if len(r.deck) == 0 {
-		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)
+		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names",
+			r.selected)
 	}
 
 	options.Port = r.ports[0]

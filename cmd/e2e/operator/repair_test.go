@@ -73,7 +73,8 @@ func (w *world) advanceShuffled(about subject) {
 		"SELECT max(seqd.position_of('%s', v)) FROM unnest('{%s}'::bigint[]) v", sequence, strings.Join(recent, ",")))
 	if err == nil {
 		err = w.try(about, fmt.Sprintf(
-			"SELECT count(nextval('%s')) FROM generate_series((SELECT last_value FROM %[1]s), %s)", sequence, rows[0][0]))
+			"SELECT count(nextval('%s')) FROM generate_series((SELECT last_value FROM %[1]s), %s)",
+			sequence, rows[0][0]))
 	}
 	if err != nil { // The sequence is exhausted, has lost its label, or had moved to a range that the backup lacks.
 		w.moveToNewRange(about)

@@ -90,8 +90,10 @@ func (w *world) giveUp(about subject, format string, args ...any) {
 func (w *world) explain(about subject) {
 	// Any positive duration selects the long form of a world, and a short one ends the run after the first.
 	fmt.Printf("To repeat this world, run: make %s SCALE=%v SEED=%d STEPS='%s'%s\n",
-		w.target, min(w.duration.Minutes(), 0.01), w.seed, w.selected, strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
-	fmt.Printf("Or run these commands in an empty directory:\n\n%skill $node1 $node2 $node3\n\n", w.script.excerpt(about))
+		w.target, min(w.duration.Minutes(), 0.01), w.seed, w.selected,
+		strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
+	fmt.Printf("Or run these commands in an empty directory:\n\n%skill $node1 $node2 $node3\n\n",
+		w.script.excerpt(about))
 }
 
 // summarize prints the counts, and fails the test if the run has left out a step or a kind of sequence.
@@ -135,7 +137,8 @@ func (t *tally) summarizeArchive() {
 		ids += c.ids
 	}
 
-	fmt.Printf("\nRestores: %d. Fenced clusters: %d. PostgreSQL outages: %d. Promotions: %d. IDs: %d.", t.restores, t.fences, t.outages, t.promotions, ids)
+	fmt.Printf("\nRestores: %d. Fenced clusters: %d. PostgreSQL outages: %d. Promotions: %d. IDs: %d.",
+		t.restores, t.fences, t.outages, t.promotions, ids)
 	for _, name := range slices.Sorted(maps.Keys(t.counted)) {
 		fmt.Printf(" %s: %d.", name, t.counted[name])
 	}

@@ -238,7 +238,8 @@ func (w *world) prepareTarget(c copyOptions, source *database) (db *database) {
 
 func (w *world) createMigrated() *database {
 	db := w.createDatabase(nil)
-	w.mustCommand(subject{db: db}, psql(w.runningNode(), db.name, "-1", "-v", "ON_ERROR_STOP=1", "-f", "migration.sql")...)
+	w.mustCommand(subject{db: db},
+		psql(w.runningNode(), db.name, "-1", "-v", "ON_ERROR_STOP=1", "-f", "migration.sql")...)
 	w.startAnew(db)
 	return db
 }

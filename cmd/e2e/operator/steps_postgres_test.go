@@ -27,7 +27,8 @@ func (w *world) promote() {
 func (w *world) awaitStandby() {
 	position, _ := w.inspect("psql", "-XAt", w.postgres.DSN("postgres"), "-c", "SELECT pg_current_wal_flush_lsn()")
 	w.await("the standby has caught up", func() bool {
-		out, _ := w.inspect("psql", "-XAt", w.standby.DSN("postgres"), "-c", "SELECT pg_last_wal_replay_lsn() >= '"+strings.TrimSpace(position)+"'")
+		out, _ := w.inspect("psql", "-XAt", w.standby.DSN("postgres"),
+			"-c", "SELECT pg_last_wal_replay_lsn() >= '"+strings.TrimSpace(position)+"'")
 		return out == "t\n"
 	})
 }
@@ -61,7 +62,9 @@ func (w *world) bootOldPrimary() { w.onPostgres(w.standby, "pg_ctl start", w.sta
 
 // rebuildStandby discards whatever the other server has become.
 func (w *world) rebuildStandby() {
-	w.onPostgres(w.standby, "pg_ctl stop; pg_basebackup -R; pg_ctl start", func() error { return w.standby.Follow(w.postgres) })
+	w.onPostgres(w.standby, "pg_ctl stop; pg_basebackup -R; pg_ctl start", func() error {
+		return w.standby.Follow(w.postgres)
+	})
 	w.writeArchive()
 }
 
@@ -115,7 +118,9 @@ func (w *world) loseSite() {
 
 	w.crashPrimary()
 	w.comeBack()
-	w.await("a node announces the hold", func() bool { return strings.Contains(w.nodes[0].process.Tail(), "will start on hold") })
+	w.await("a node announces the hold", func() bool {
+		return strings.Contains(w.nodes[0].process.Tail(), "will start on hold")
+	})
 
 	if !w.archive.lossless {
 		w.bootOldPrimary()

@@ -48,7 +48,8 @@ var steps = []step{
 	{name: "restore-sync", take: (*world).restoreAndSync},
 	{name: "recover", take: (*world).recoverAndSync},
 	{name: "restore-advance", take: func(w *world) { w.holdAndAdvance(w.restoreBackup) }, needsAdvance: true},
-	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) }, needsAdvance: true, optional: true},
+	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) },
+		needsAdvance: true, optional: true},
 	{name: "advance-check", take: (*world).checkHealthyCluster, needsAdvance: true},
 
 	{name: "transfer-leader", take: (*world).transferLeader, needsCluster: true},

@@ -8,7 +8,8 @@ import (
 )
 
 func TestAdvance(t *testing.T) {
-	db := newDatabase(t, `CREATE SEQUENCE s START 10 MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1; CREATE TABLE t (id int);
+	db := newDatabase(t,
+		`CREATE SEQUENCE s START 10 MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1; CREATE TABLE t (id int);
 		CREATE ROLE advancer; GRANT USAGE, SELECT ON s TO advancer; GRANT UPDATE ON down TO advancer`)
 	db.on(1).script(`
 		SELECT seqd.advance('s', -5), nextval('s') => 10 10
@@ -29,7 +30,8 @@ func TestAdvance(t *testing.T) {
 }
 
 func TestAdvanceMovesByWholeIncrements(t *testing.T) {
-	newDatabase(t, `CREATE SEQUENCE odd INCREMENT 2; CREATE SEQUENCE even START 2 INCREMENT 2; CREATE SEQUENCE down INCREMENT -10;
+	newDatabase(t,
+		`CREATE SEQUENCE odd INCREMENT 2; CREATE SEQUENCE even START 2 INCREMENT 2; CREATE SEQUENCE down INCREMENT -10;
 		CREATE SEQUENCE pooled INCREMENT 50; CREATE SEQUENCE timed START 3 INCREMENT 16`).on(1).script(`
 		SELECT seqd.advance('odd', 100), seqd.advance('even', 100), nextval('odd'), nextval('even') => 101 100 103 102
 		SELECT seqd.advance('odd', 102), nextval('odd') => 103 105
@@ -56,7 +58,10 @@ func TestAdvanceReleasesOnlyItsOwnLock(t *testing.T) {
 }
 
 func TestAdvanceDiscardsCachedValues(t *testing.T) {
-	for _, setup := range []string{"CREATE SEQUENCE s CACHE 100", "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node'"} {
+	for _, setup := range []string{
+		"CREATE SEQUENCE s CACHE 100",
+		"CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node'",
+	} {
 		db := newDatabase(t, setup)
 		sessions := []*session{db.on(1), db.on(2)}
 		for _, s := range sessions {

@@ -34,7 +34,8 @@ func TestDumpAndRestore(t *testing.T) {
 	for _, steps := range [][]string{{"-j3"}, {"-1"}, {"--schema-only", "--data-only -1"}} {
 		copied := newDatabase(t, "")
 		for _, flags := range steps {
-			_, err := pgserver.Run(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
+			_, err := pgserver.Run(t, "",
+				"pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
 			must.OK(t, err)
 		}
 		if got := copied.Output(next); got != want {
@@ -89,8 +90,10 @@ func TestSecretIsHidden(t *testing.T) {
 	watcher := connect(t, db.dsn(0)+" user=watcher")
 	var seen strings.Builder
 	for _, label := range []string{
-		"'values=shuffled secert=#'", "'values=shuffled secret=#0'", "'values=shuffled #'", "'values=#'", "'secret=# order=x'",
-		"'values=shuffled secret=#", "'values=shuffled secret=#'", "$$secret = #$$", "'secret=#' -- " + strings.Repeat("x", 20000),
+		"'values=shuffled secert=#'", "'values=shuffled secret=#0'", "'values=shuffled #'",
+		"'values=#'", "'secret=# order=x'",
+		"'values=shuffled secret=#", "'values=shuffled secret=#'", "$$secret = #$$",
+		"'secret=#' -- " + strings.Repeat("x", 20000),
 	} {
 		_, err := db.TryOutput("SECURITY LABEL FOR seqd ON SEQUENCE s IS " + strings.ReplaceAll(label, "#", secret))
 		if err != nil && outcome("", err) != "42601" { // A syntax error quotes the statement, but only to its sender.
@@ -99,7 +102,8 @@ func TestSecretIsHidden(t *testing.T) {
 		seen.WriteString(watcher.Output("SELECT * FROM pg_stat_activity"))
 	}
 
-	seen.WriteString(watcher.Output("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
+	seen.WriteString(watcher.Output(
+		"SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
 
 	// Unlike Dump, Run includes the warnings, which must not contain the secret either.
 	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
@@ -125,7 +129,8 @@ func TestSecretIsHidden(t *testing.T) {
 	watcher.script(`LABELOF s => values=shuffled secret=hidden
 		SELECT seqd.position_of('s', 1) => 42501`)
 	for _, role := range []string{"keeper", "reader", "postgres"} {
-		db.script("SET ROLE " + role + "\nSELECT seqd.position_of('s', 1)\nLABELOF s => values=shuffled secret=" + secret)
+		db.script("SET ROLE " + role +
+			"\nSELECT seqd.position_of('s', 1)\nLABELOF s => values=shuffled secret=" + secret)
 	}
 }
 

@@ -45,7 +45,8 @@ func TestLabelSyntax(t *testing.T) {
 }
 
 func TestRulesOfTimeOrderedLabels(t *testing.T) {
-	newDatabase(t, "CREATE SEQUENCE s; CREATE SEQUENCE js MAXVALUE 9007199254740991; CREATE TABLE t (id serial, n int)").script(`
+	newDatabase(t,
+		"CREATE SEQUENCE s; CREATE SEQUENCE js MAXVALUE 9007199254740991; CREATE TABLE t (id serial, n int)").script(`
 		LABEL js 'values=time'
 		LABELOF js => values=time epoch=2025-01-01 shift=12
 		LABEL s 'values=time order=node' => 22023

@@ -29,7 +29,10 @@ const (
 
 // sharedCluster returns the cluster that the tests share. Each test has its own database.
 var sharedCluster = seqdserver.Shared(func() (*seqdserver.Cluster, error) {
-	return seqdserver.StartVoters(seqdserver.ClusterOptions{Nodes: nodes, Logs: []io.Writer{&sharedLog, &sharedLog, &sharedLog}})
+	return seqdserver.StartVoters(seqdserver.ClusterOptions{
+		Nodes: nodes,
+		Logs:  []io.Writer{&sharedLog, &sharedLog, &sharedLog},
+	})
 })
 
 var (
@@ -113,7 +116,8 @@ func (s *session) script(text string) {
 		case "LABEL":
 			sql = fmt.Sprintf("SECURITY LABEL FOR seqd ON SEQUENCE %s IS %s", words[1], words[2])
 		case "LABELOF":
-			sql = fmt.Sprintf("SELECT coalesce((SELECT label FROM pg_seclabels WHERE objoid = '%s'::regclass), 'none')", words[1])
+			sql = fmt.Sprintf("SELECT coalesce((SELECT label FROM pg_seclabels WHERE objoid = '%s'::regclass), 'none')",
+				words[1])
 		}
 
 		out, err := s.TryOutput(sql)

@@ -65,7 +65,8 @@ func TestRulesOfOfflineLabels(t *testing.T) {
 func TestOfflineLabelIsDumped(t *testing.T) {
 	pgserver.Require(t)
 	const check = "LABELOF s => order=node offline=90s audit=blocks"
-	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=90s audit=blocks'; SELECT nextval('s')")
+	db := newDatabase(t,
+		"CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=90s audit=blocks'; SELECT nextval('s')")
 	last := db.Output("SELECT nextval('s')")
 	dump := pgserver.Dump(t, db.dsn(1))
 	restored := newDatabase(t, "")

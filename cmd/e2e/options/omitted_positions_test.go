@@ -13,7 +13,8 @@ import (
 
 const (
 	onlyUnlogged = "CREATE UNLOGGED SEQUENCE u; SELECT nextval('u');"
-	someUnlogged = onlyUnlogged + `CREATE SCHEMA other; CREATE SEQUENCE other.s; CREATE SEQUENCE other.moved; CREATE UNLOGGED SEQUENCE other.unused;
+	someUnlogged = onlyUnlogged +
+		`CREATE SCHEMA other; CREATE SEQUENCE other.s; CREATE SEQUENCE other.moved; CREATE UNLOGGED SEQUENCE other.unused;
 		CREATE TABLE t (a serial PRIMARY KEY, b int GENERATED ALWAYS AS IDENTITY); INSERT INTO t DEFAULT VALUES;
 		SELECT nextval('other.s'), setval('other.moved', 5, false);
 		CREATE SEQUENCE information_schema.never_dumped; SELECT nextval('information_schema.never_dumped')`
@@ -22,9 +23,11 @@ const (
 
 // omissions maps the options of pg_dump to the result of dumpServer.omitted, for a database that has run someUnlogged.
 var omissions = map[string]string{
-	"": "", "-Fc": "", "-Ft": "", "-Fd -j2": "", "--inserts": "", "-a": "", "-s": "", "-s -b": "", "-B": "", "-c -C": "", "-s --binary-upgrade": "",
+	"": "", "-Fc": "", "-Ft": "", "-Fd -j2": "", "--inserts": "", "-a": "", "-s": "",
+	"-s -b": "", "-B": "", "-c -C": "", "-s --binary-upgrade": "",
 	"--section=pre-data": "", "--section=data": "", "--section=post-data": "",
-	"-t t": "", "-t u": "", "-T u": "", "-T t": "", "-T *": "", "-T *.*": "", "-a -T u": "", "-T t_b_seq": "", "-T t_a_seq": "",
+	"-t t": "", "-t u": "", "-T u": "", "-T t": "", "-T *": "", "-T *.*": "",
+	"-a -T u": "", "-T t_b_seq": "", "-T t_a_seq": "",
 	"-n other": "", "-N other": "", "-a -N other": "", "-N *": "", "-e plpgsql": "",
 	"--exclude-table-data t": "", "--exclude-table-data other.unused": "", "-s --exclude-table-data u": "",
 	noUnlogged + "-s": "", noUnlogged + "-n other": "", noUnlogged + "-T u": "",
@@ -39,7 +42,9 @@ var omissions = map[string]string{
 // TestDumpThatOmitsPositions checks that seqd warns if, and only if, a dump with data selects a used sequence without
 // its position.
 func TestDumpThatOmitsPositions(t *testing.T) {
-	for bin, onlyPositions := range map[string]string{pgserver.Require(t): "-s --binary-upgrade", pgserver.Require18(t): "-s --sequence-data"} {
+	for bin, onlyPositions := range map[string]string{
+		pgserver.Require(t): "-s --binary-upgrade", pgserver.Require18(t): "-s --sequence-data",
+	} {
 		d := newDumpServer(t, bin, someUnlogged)
 		if got := d.omitted("pg_dump", noUnlogged+onlyPositions); got != "u" {
 			t.Errorf("%s/pg_dump %s: the warning is about %q, want \"u\"", bin, noUnlogged+onlyPositions, got)
@@ -113,7 +118,8 @@ func (d *dumpServer) omitted(program, flags string) string {
 	return d.logged()
 }
 
-var omissionLogged = regexp.MustCompile(`the dump omits the positions? of (?:sequence|(\d+) sequences, including) \\"(\w+)`)
+var omissionLogged = regexp.MustCompile(
+	`the dump omits the positions? of (?:sequence|(\d+) sequences, including) \\"(\w+)`)
 
 // logged waits until the dump's sessions have closed. It returns the number, if there is one, and the name in each
 // new warning.
@@ -125,7 +131,9 @@ func (d *dumpServer) logged() string {
 	marker := fmt.Sprint("marker ", d.seen, ".")
 	d.admin.Exec("SET log_statement = 'all'")
 	d.admin.Exec("RESET log_statement -- " + marker)
-	sqltest.Eventually(d.t, "the server log has arrived", func() bool { return strings.Contains(d.log.String(), marker) })
+	sqltest.Eventually(d.t, "the server log has arrived", func() bool {
+		return strings.Contains(d.log.String(), marker)
+	})
 
 	var found []string
 	log := d.log.String()

@@ -108,9 +108,11 @@ func TestHintsOfWarningsUndoTheChange(t *testing.T) {
 	// The nodes move the position of an offline sequence at any time.
 	const state = `SELECT label, CASE WHEN label NOT LIKE '%offline%' THEN last_value + is_called::int END FROM pg_seclabel, "S"`
 	for _, c := range []struct{ options, change, message string }{
-		{"values = time, epoch = 1288834974657", `LABEL "S" 'audit=none'`, "removed: values=time epoch=1288834974657 shift=22"},
+		{"values = time, epoch = 1288834974657", `LABEL "S" 'audit=none'`,
+			"removed: values=time epoch=1288834974657 shift=22"},
 		{"values = time, shift = 20", `ALTER SEQUENCE "S" RESET (values)`, "removed: epoch=2025-01-01 shift=20"},
-		{"order = node, offline = 30s, audit = blocks, retain = forever", `LABEL "S" NULL`, "removed: order=node offline=30s audit=blocks retain=forever"},
+		{"order = node, offline = 30s, audit = blocks, retain = forever", `LABEL "S" NULL`,
+			"removed: order=node offline=30s audit=blocks retain=forever"},
 		{"values = shuffled", `ALTER SEQUENCE "S" RESTART WITH 9000000000`, "not its next value"},
 	} {
 		s.Exec(`CREATE SEQUENCE "S" WITH (` + c.options + `); SELECT nextval('"S"')`)
@@ -133,19 +135,24 @@ func TestHintsOfWarningsUndoTheChange(t *testing.T) {
 
 func TestUncalledOfflineSequenceCanBeShuffled(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s WITH (order = node, offline = '30s'); CREATE SEQUENCE used WITH (order = node, offline = '30s')")
-	sqltest.Eventually(t, "a node has cached values", func() bool { return db.Output("SELECT is_called FROM s") == "t" })
+	sqltest.Eventually(t, "a node has cached values", func() bool {
+		return db.Output("SELECT is_called FROM s") == "t"
+	})
 	cached := db.Output("SELECT last_value FROM s")
 	db.on(2).Exec("SELECT nextval('used')")
 
 	db.on(1).script(`
 		ALTER SEQUENCE used SET (values = shuffled) => 55000
 		ALTER SEQUENCE s SET (values = shuffled)
-		SELECT min_value > ` + cached + `, seqd.position_of('s', nextval('s')) >= min_value FROM pg_sequences WHERE sequencename = 's' => t t`)
+		SELECT min_value > ` + cached +
+		`, seqd.position_of('s', nextval('s')) >= min_value FROM pg_sequences WHERE sequencename = 's' => t t`)
 }
 
 func TestErrorsOfOptionsHideTheSecret(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s")
-	for _, list := range []string{"secret '#'", "secret #", "secret = '#0'", "secert = '#'", `"#" = 1`, "values = '#'", "secret = '#"} {
+	for _, list := range []string{
+		"secret '#'", "secret #", "secret = '#0'", "secert = '#'", `"#" = 1`, "values = '#'", "secret = '#",
+	} {
 		_, err := db.TryOutput("ALTER SEQUENCE s SET (" + strings.ReplaceAll(list, "#", vectorSecret) + ")")
 		var pg *pgconn.PgError
 		if !errors.As(err, &pg) || strings.Contains(pg.Message+pg.Detail+pg.Hint, vectorSecret) {
@@ -172,7 +179,8 @@ func TestEveryOptionIsKept(t *testing.T) {
 	for i, label := range labels {
 		name := fmt.Sprint("s", i)
 		check := fmt.Sprintf("\nLABELOF %s => %s", name, label)
-		db.script(fmt.Sprintf("CREATE SEQUENCE %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%s'", name, label) + check)
+		db.script(fmt.Sprintf("CREATE SEQUENCE %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%s'", name, label) +
+			check)
 
 		for word := range strings.FieldsSeq(label) {
 			option, value, _ := strings.Cut(word, "=")

@@ -86,7 +86,8 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 	}
 
 	for _, c := range cases {
-		db := newDatabase(t, fmt.Sprintf(`CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s CACHE %s), n int);
+		db := newDatabase(t,
+			fmt.Sprintf(`CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s CACHE %s), n int);
 			CREATE TABLE u (id bigint DEFAULT nextval('s'), n int);
 			SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%s secret=%s'`, c.cache, c.order, vectorSecret))
 
@@ -101,7 +102,8 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 
 				for _, v := range values {
 					if v < positionLimit {
-						t.Fatalf("%+v, node %d, %s: got the unshuffled position %d, want a shuffled value", c, node, name, v)
+						t.Fatalf("%+v, node %d, %s: got the unshuffled position %d, want a shuffled value",
+							c, node, name, v)
 					}
 				}
 
@@ -115,9 +117,12 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 			}
 		}
 
-		highest := sqltest.Column[int64](db.Conn, "SELECT max(seqd.position_of('s', v)) FROM unnest($1::int8[]) v", all)[0]
-		if duplicates(all) > 0 || highest > positionLimit || (c.cache+c.order == "1strict" && highest != int64(len(all))) {
-			t.Errorf("%+v: %d values contain %d duplicates, and the highest position is %d", c, len(all), duplicates(all), highest)
+		highest := sqltest.Column[int64](db.Conn,
+			"SELECT max(seqd.position_of('s', v)) FROM unnest($1::int8[]) v", all)[0]
+		if duplicates(all) > 0 || highest > positionLimit ||
+			(c.cache+c.order == "1strict" && highest != int64(len(all))) {
+			t.Errorf("%+v: %d values contain %d duplicates, and the highest position is %d",
+				c, len(all), duplicates(all), highest)
 		}
 	}
 }

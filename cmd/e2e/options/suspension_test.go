@@ -50,7 +50,8 @@ func TestDumpOverOtherDefinition(t *testing.T) {
 		{create, "none", ""},
 		{create + "; SELECT nextval('s')", "definition_differs", newRange},
 		{"CREATE SEQUENCE s", "definition_differs", "ALTER SEQUENCE s RESTART WITH 3000000"}, // There is no higher range.
-		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)", "definition_differs", newRange},
+		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)",
+			"definition_differs", newRange},
 		{"CREATE SEQUENCE s MINVALUE 3000000 WITH (values = shuffled)", "definition_differs",
 			"ALTER SEQUENCE s RESTART\nSELECT nextval('s') => 55000\nALTER SEQUENCE s RESET (secret)"},
 	} {
@@ -81,7 +82,8 @@ func TestDumpOverSecretInUse(t *testing.T) {
 		"CREATE SEQUENCE public.s MAXVALUE 999999999 => 42P07\nLABEL public.s 'values=shuffled secret=$SECRET' => 55000\n",
 	} {
 		db := newDatabase(t, "")
-		db.script(create + " WITH (values = shuffled, secret = '$SECRET')\nSELECT nextval('s'), nextval('s') => 397184439 496608521")
+		db.script(create +
+			" WITH (values = shuffled, secret = '$SECRET')\nSELECT nextval('s'), nextval('s') => 397184439 496608521")
 		db.on(1).script(dumpHeader + dump)
 		db.on(2).script(dumpHeader + "SELECT setval('public.s', 100000000)\nSELECT setval('public.s', 5) => 22003") // Another job.
 		db.script("SELECT nextval('s') => 867690552")
@@ -113,12 +115,14 @@ func TestLoadsDuringAnUpgrade(t *testing.T) {
 		` + dumpHeader + "SELECT setval('public.stopped', 100000000)\n" + causes + " => stopped:secret_in_use")
 
 	upgrade(2)
-	on(2).script("ALTER SEQUENCE restarted RESTART\n" + dumpHeader + "INSERT INTO public.sequence_keys SELECT 0, '', 0 WHERE false")
+	on(2).script("ALTER SEQUENCE restarted RESTART\n" + dumpHeader +
+		"INSERT INTO public.sequence_keys SELECT 0, '', 0 WHERE false")
 	on(0).script("SELECT count(*) FROM pg_description WHERE objsubid < 0 => 0\nSELECT nextval('keyless') => 1")
 	upgrade(1)
 	upgrade(0)
 
-	on(0).script(dumpHeader + "SELECT setval('public.keyless', 5), setval('public.restarted', 1)\n" + causes + ` => stopped:secret_in_use
+	on(0).script(dumpHeader + "SELECT setval('public.keyless', 5), setval('public.restarted', 1)\n" + causes +
+		` => stopped:secret_in_use
 		SELECT label LIKE '%hidden%' FROM pg_seclabels WHERE objname = 'public.stopped' => f
 		ALTER SEQUENCE public.stopped RESET (secret); SELECT seqd.advance_shuffled('public.stopped', array_agg(id)) FROM public.ids
 		SELECT seqd.position_of('public.stopped', nextval('public.stopped')) => 100000005`)
@@ -131,13 +135,19 @@ func TestOfflineSequence(t *testing.T) {
 	client := db.on(1)
 	client.Exec("SELECT nextval('used')")
 	db.script("SET check_function_bodies = off\nSELECT setval('used', 5000), setval('unused', 5000)")
-	client.script("SELECT nextval('unused') => 55000\nSELECT seqd.position_of('used', nextval('used')) > 5000 => t\n" + causes + " => unused:secret_not_loaded")
+	client.script("SELECT nextval('unused') => 55000\nSELECT seqd.position_of('used', nextval('used')) > 5000 => t\n" +
+		causes + " => unused:secret_not_loaded")
 }
 
 // TestOffsetHasOneLock checks that no session changes the key offset while another one changes its unit.
 func TestOffsetHasOneLock(t *testing.T) {
-	statements := []string{"ALTER SEQUENCE s INCREMENT 1", "SELECT seqd.resume_keys('s', 100)", "SELECT seqd.remove_key_offset('s')"}
-	db := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)")
+	statements := []string{
+		"ALTER SEQUENCE s INCREMENT 1",
+		"SELECT seqd.resume_keys('s', 100)",
+		"SELECT seqd.remove_key_offset('s')",
+	}
+	db := newDatabase(t,
+		"CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)")
 	holder := db.on(1)
 	for _, first := range statements {
 		holder.Exec("BEGIN; " + first)
@@ -155,7 +165,8 @@ func TestOffsetHasOneLock(t *testing.T) {
 	go func() { removed <- outcome(db.TryOutput(statements[2])) }()
 
 	for observer, deadline := db.on(0), time.Now().Add(time.Minute); observer.Output(
-		"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") == "0"; time.Sleep(time.Millisecond) {
+		"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") ==
+		"0"; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("seqd.remove_key_offset does not wait")
 		}
@@ -170,7 +181,8 @@ func TestOffsetHasOneLock(t *testing.T) {
 // TestUsedSecretIsFixed checks an offline sequence whose nodes have filled their caches during the suspension. If those
 // values stayed valid, nextval would not move the position, and the secret would look unused.
 func TestUsedSecretIsFixed(t *testing.T) {
-	db := newDatabase(t, "CREATE SEQUENCE s MAXVALUE 999999999999 WITH (values = shuffled, order = node, offline = '1h')")
+	db := newDatabase(t,
+		"CREATE SEQUENCE s MAXVALUE 999999999999 WITH (values = shuffled, order = node, offline = '1h')")
 	db.Exec("SELECT pg_catalog.setval('public.s', 500, true);")
 
 	for last, deadline := "500", time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {

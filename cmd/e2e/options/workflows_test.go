@@ -32,7 +32,9 @@ const (
 )
 
 // calls has the arguments of the application's calls of nextval.
-var calls = []string{"'acme.keyed', 'k'", "'acme.dual', 'k'", "'acme.dual'", "'acme.mixed'", "'acme.plain'", "'acme.t_id_seq'"}
+var calls = []string{
+	"'acme.keyed', 'k'", "'acme.dual', 'k'", "'acme.dual'", "'acme.mixed'", "'acme.plain'", "'acme.t_id_seq'",
+}
 
 // workflows is the table of ways to load a dump. The source has run the migrations and the application.
 var workflows = []struct {
@@ -45,7 +47,8 @@ var workflows = []struct {
 	{name: "plain", run: func(w *workflow) *database { return w.psql(w.target(""), w.dump("")) }},
 	{name: "jobs", run: func(w *workflow) *database { return w.restore(w.target(""), "", "-j3") }},
 	{name: "clean", run: func(w *workflow) *database { return w.restore(w.used(migrations), "", "--clean") }},
-	{name: "schema, then data", run: func(w *workflow) *database { return w.restore(w.target(""), "--inserts", "-s", "-a -j3") }},
+	{name: "schema, then data",
+		run: func(w *workflow) *database { return w.restore(w.target(""), "--inserts", "-s", "-a -j3") }},
 	{name: "positions, then keys", run: func(w *workflow) *database {
 		return w.psql(w.psql(w.psql(w.target(""), w.dump("-s")), w.dump("-a -n acme")), w.dump("-a -t sequence_keys"))
 	}},
@@ -62,7 +65,8 @@ var workflows = []struct {
 		return w.psql(w.psql(w.target(""), w.dump("-T sequence_keys")), w.dump("-a -t sequence_keys"))
 	}},
 	{name: "no comments or labels, with keys", run: func(w *workflow) *database {
-		db := w.psql(w.target(""), w.dump("--no-comments --no-security-labels -T acme.t -T acme.t_id_seq -T acme.mixed"))
+		db := w.psql(w.target(""),
+			w.dump("--no-comments --no-security-labels -T acme.t -T acme.t_id_seq -T acme.mixed"))
 		return w.psql(db, w.dump("-t acme.t"))
 	}},
 
@@ -73,9 +77,13 @@ var workflows = []struct {
 	{name: "own schema and data", suspended: "plain:keys_unknown", run: func(w *workflow) *database {
 		return w.psqlOnErrors(w.source, w.dump("-n acme"))
 	}},
-	{name: "own data, rolled back", suspended: "plain:lost_allocations t_id_seq:lost_allocations", run: func(w *workflow) *database {
-		return w.psqlOnErrors(w.source, "BEGIN;\n"+w.dump("-a")+"SELECT 1/0; COMMIT;")
-	}},
+	{
+		name:      "own data, rolled back",
+		suspended: "plain:lost_allocations t_id_seq:lost_allocations",
+		run: func(w *workflow) *database {
+			return w.psqlOnErrors(w.source, "BEGIN;\n"+w.dump("-a")+"SELECT 1/0; COMMIT;")
+		},
+	},
 	{name: "own data after RESTART IDENTITY", run: func(w *workflow) *database {
 		dump := w.dump("-a")
 		w.source.Exec("TRUNCATE acme.t RESTART IDENTITY")
@@ -95,18 +103,25 @@ var workflows = []struct {
 	}},
 	{name: "seed data without seqd_keys", suspended: "plain:keys_unknown", run: func(w *workflow) *database {
 		live := w.source
-		w.source = w.target(strings.TrimPrefix(migrations, extension) + "SELECT setval(s, 50) FROM unnest('{acme.dual,acme.plain,acme.t_id_seq}'::regclass[]) s")
+		w.source = w.target(strings.TrimPrefix(migrations, extension) +
+			"SELECT setval(s, 50) FROM unnest('{acme.dual,acme.plain,acme.t_id_seq}'::regclass[]) s")
 		return w.psql(live, w.dump("-a"))
 	}},
-	{name: "failed load of other keys", suspended: "plain:lost_allocations t_id_seq:lost_allocations", run: func(w *workflow) *database {
-		live := w.source
-		w.source = w.target(extension + "CREATE SEQUENCE omitted")
-		w.source.Exec("SELECT nextval('omitted', 'k')")
-		return w.psqlOnErrors(live, w.dump("-a -T omitted"))
-	}},
+	{
+		name:      "failed load of other keys",
+		suspended: "plain:lost_allocations t_id_seq:lost_allocations",
+		run: func(w *workflow) *database {
+			live := w.source
+			w.source = w.target(extension + "CREATE SEQUENCE omitted")
+			w.source.Exec("SELECT nextval('omitted', 'k')")
+			return w.psqlOnErrors(live, w.dump("-a -T omitted"))
+		},
+	},
 
-	{name: "one schema", suspended: keysMissing, run: func(w *workflow) *database { return w.psql(w.target(extension), w.dump("-n acme")) }},
-	{name: "one schema, extension later", suspended: keysMissing, run: func(w *workflow) *database { return w.restore(w.target(""), "-n acme", "") }},
+	{name: "one schema", suspended: keysMissing,
+		run: func(w *workflow) *database { return w.psql(w.target(extension), w.dump("-n acme")) }},
+	{name: "one schema, extension later", suspended: keysMissing,
+		run: func(w *workflow) *database { return w.restore(w.target(""), "-n acme", "") }},
 	{name: "one schema without comments", suspended: keysMissing, run: func(w *workflow) *database {
 		return w.restore(w.target(extension), "-n acme --no-comments", "")
 	}},
@@ -118,10 +133,16 @@ var workflows = []struct {
 		w.run(w.dump("-n acme"), "psql", "-X -v ON_ERROR_STOP=1", w.pooled(db))
 		return db
 	}},
-	{name: "failed load of keys that are ahead", suspended: "keyed:lost_allocations plain:lost_allocations t_id_seq:lost_allocations", run: func(w *workflow) *database {
-		rows := "public.missing\tk\t1\nacme.dual\tk\t1\nacme.keyed\tk\t5\n"
-		return w.psqlOnErrors(w.source, "SET check_function_bodies = off; COPY sequence_keys (sequence, key, last_value) FROM stdin;\n"+rows+"\\.\n")
-	}},
+	{
+		name:      "failed load of keys that are ahead",
+		suspended: "keyed:lost_allocations plain:lost_allocations t_id_seq:lost_allocations",
+		run: func(w *workflow) *database {
+			rows := "public.missing\tk\t1\nacme.dual\tk\t1\nacme.keyed\tk\t5\n"
+			return w.psqlOnErrors(w.source,
+				"SET check_function_bodies = off; COPY sequence_keys (sequence, key, last_value) FROM stdin;\n"+rows+
+					"\\.\n")
+		},
+	},
 	{name: "requests without keys", suspended: keysMissing, run: func(w *workflow) *database {
 		w.source.Exec("SELECT nextval('acme.keyed', 'other', 'request')")
 		return w.psql(w.target(""), w.dump("-T sequence_keys"))
@@ -130,26 +151,36 @@ var workflows = []struct {
 		return w.psql(w.target(extension), w.run("", "pg_dump", "-n acme", w.pooled(w.source)))
 	}},
 	// Under another name, pg_dump takes a follower for a standby, and omits unlogged sequences.
-	{name: "pooler and another application_name", suspended: keysMissing, repeats: "'acme.plain'", run: func(w *workflow) *database {
-		return w.psql(w.target(extension), w.run("", "pg_dump", "-n acme", w.pooled(w.source)+" application_name=nightly"))
-	}},
+	{
+		name:      "pooler and another application_name",
+		suspended: keysMissing,
+		repeats:   "'acme.plain'",
+		run: func(w *workflow) *database {
+			return w.psql(w.target(extension),
+				w.run("", "pg_dump", "-n acme", w.pooled(w.source)+" application_name=nightly"))
+		},
+	},
 	{name: "hidden secret", suspended: noSecret, run: func(w *workflow) *database {
 		role := "backup_" + w.source.name
 		w.source.Exec(fmt.Sprintf("CREATE ROLE %s IN ROLE pg_monitor; GRANT USAGE ON SCHEMA acme TO %[1]s;"+
 			"GRANT SELECT ON ALL SEQUENCES IN SCHEMA acme TO %[1]s; GRANT SELECT ON acme.t TO %[1]s", role))
 		return w.restore(w.target(""), "--no-subscriptions --role="+role, "-1")
 	}},
-	{name: "data after migrations", suspended: noSecret, run: func(w *workflow) *database { return w.restore(w.target(migrations), "-a", "-j3") }},
-	{name: "data of one schema", suspended: dataOnly, run: func(w *workflow) *database { return w.restore(w.target(migrations), "-a -n acme", "") }},
+	{name: "data after migrations", suspended: noSecret,
+		run: func(w *workflow) *database { return w.restore(w.target(migrations), "-a", "-j3") }},
+	{name: "data of one schema", suspended: dataOnly,
+		run: func(w *workflow) *database { return w.restore(w.target(migrations), "-a -n acme", "") }},
 	{name: "edited header", suspended: dataOnly, run: func(w *workflow) *database {
 		header := regexp.MustCompile(`(?m)^(SET|SELECT pg_catalog.set_config).*`)
-		return w.psql(w.target(migrations), "SET check_function_bodies = off;\n"+header.ReplaceAllString(w.dump("-a -n acme"), ""))
+		return w.psql(w.target(migrations),
+			"SET check_function_bodies = off;\n"+header.ReplaceAllString(w.dump("-a -n acme"), ""))
 	}},
 	{name: "after another role's keys", suspended: dataOnly, run: func(w *workflow) *database {
 		db := w.target(migrations)
 		role := "bolt_" + db.name
 		db.Exec(fmt.Sprintf("CREATE ROLE %s; CREATE SEQUENCE bolt; ALTER SEQUENCE bolt OWNER TO %[1]s", role))
-		load := "SET ROLE " + role + "; SET check_function_bodies = off; SET search_path = ''; INSERT INTO public.sequence_keys VALUES ('public.bolt', 'k', 7)"
+		load := "SET ROLE " + role +
+			"; SET check_function_bodies = off; SET search_path = ''; INSERT INTO public.sequence_keys VALUES ('public.bolt', 'k', 7)"
 		other := db.on(2)
 		other.Exec(load)
 		w.restore(db, "-a -n acme", "")
@@ -181,12 +212,19 @@ var workflows = []struct {
 
 	{name: "another secret than the one in use", run: func(w *workflow) *database {
 		db := w.used(migrations)
-		return w.warns(w.psqlOnErrors(db, w.dump("")), `ERROR:  shuffled sequence "mixed" is in use, and the dump has another secret`)
+		return w.warns(w.psqlOnErrors(db, w.dump("")),
+			`ERROR:  shuffled sequence "mixed" is in use, and the dump has another secret`)
 	}},
-	{name: "other keys than the ones in use", suspended: "plain:keys_unknown", repeats: "'acme.keyed', 'k' 'acme.dual', 'k'", run: func(w *workflow) *database {
-		w.use(w.source)
-		return w.warns(w.psql(w.used(migrations), w.dump("-a -n acme")), "loaded without its keys", "keeps its own secret")
-	}},
+	{
+		name:      "other keys than the ones in use",
+		suspended: "plain:keys_unknown",
+		repeats:   "'acme.keyed', 'k' 'acme.dual', 'k'",
+		run: func(w *workflow) *database {
+			w.use(w.source)
+			return w.warns(w.psql(w.used(migrations), w.dump("-a -n acme")),
+				"loaded without its keys", "keeps its own secret")
+		},
+	},
 }
 
 // TestWorkflows runs every workflow with the programs of PostgreSQL 15 and 18. It dumps from one node, loads through
@@ -194,7 +232,8 @@ var workflows = []struct {
 func TestWorkflows(t *testing.T) {
 	for version, bin := range map[string]string{"15": pgserver.Require(t), "18": pgserver.Require18(t)} {
 		for i, c := range workflows {
-			if version == "18" && i%4 != 0 && testskip.Sampled(t, "runs only every fourth workflow with PostgreSQL 18's programs") {
+			if version == "18" && i%4 != 0 &&
+				testskip.Sampled(t, "runs only every fourth workflow with PostgreSQL 18's programs") {
 				continue
 			}
 
@@ -301,7 +340,8 @@ func (w *workflow) pooled(db *database) string {
 // try runs a program on a database. It returns the output, or the error output if the program fails.
 func (w *workflow) try(input, program, flags, dsn string) (string, error) {
 	var errors strings.Builder
-	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.bin, program), append(strings.Fields(flags), "-d", dsn)...)
+	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.bin, program),
+		append(strings.Fields(flags), "-d", dsn)...)
 	cmd.Stdin = strings.NewReader(input)
 	cmd.Stderr = &errors
 

@@ -41,8 +41,10 @@ var failures = []failure{
 	{name: "kill", title: "The process is killed", inject: onFaulty(faults.Kill), limit: pauseLimit, silent: true},
 	{name: "freeze", title: "The process is frozen", inject: onFaulty(faults.Pause), limit: pauseLimit, silent: true},
 	{name: "partition", title: "The node is cut off from the others", inject: onFaulty(partition), limit: pauseLimit},
-	{name: "one-way partition", title: "Its packets to the others are lost", inject: onFaulty(faults.CutOutgoing), limit: pauseLimit},
-	{name: "closed cluster port", title: "Its cluster port is closed", inject: (*site).closeClusterPort, limit: pauseLimit},
+	{name: "one-way partition", title: "Its packets to the others are lost",
+		inject: onFaulty(faults.CutOutgoing), limit: pauseLimit},
+	{name: "closed cluster port", title: "Its cluster port is closed",
+		inject: (*site).closeClusterPort, limit: pauseLimit},
 	{name: "hung disk", title: "Its disk hangs", inject: (*site).hangDisk, limit: 2 * pauseLimit},
 	{name: "full disk", title: "Its disk is full", inject: (*site).fillDisk, limit: pauseLimit, smallDisks: true},
 }
@@ -85,7 +87,8 @@ func TestClientFaults(t *testing.T) {
 	}
 
 	if measure && len(longest) > 0 {
-		fmt.Printf("\nLongest pause of any program in seconds (direct / HAProxy / PgBouncer); rounds: %d\n%s", rounds, longest)
+		fmt.Printf("\nLongest pause of any program in seconds (direct / HAProxy / PgBouncer); rounds: %d\n%s",
+			rounds, longest)
 	}
 	if *rewrite && !t.Failed() {
 		longest.write(t)
@@ -169,7 +172,8 @@ func (p pauseTable) String() string {
 		text += "| " + f.title + " |"
 		for _, r := range []row{{f, leader}, {f, follower}} {
 			if pause, measured := p[cell{r.String(), direct}]; measured {
-				text += fmt.Sprintf(" %.1f / %.1f / %.1f", pause.Seconds(), p[cell{r.String(), viaHAProxy}].Seconds(), p[cell{r.String(), viaPgBouncer}].Seconds())
+				text += fmt.Sprintf(" %.1f / %.1f / %.1f", pause.Seconds(), p[cell{r.String(), viaHAProxy}].Seconds(),
+					p[cell{r.String(), viaPgBouncer}].Seconds())
 			}
 			text += " |"
 		}

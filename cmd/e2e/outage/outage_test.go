@@ -29,7 +29,15 @@ const (
 	maxProblems = 10
 )
 
-var sequence = history.Sequence{Name: sequenceName, Start: 1, Increment: 1, Cache: 1, Min: 1, Max: 1 << 40, PerNode: true}
+var sequence = history.Sequence{
+	Name:      sequenceName,
+	Start:     1,
+	Increment: 1,
+	Cache:     1,
+	Min:       1,
+	Max:       1 << 40,
+	PerNode:   true,
+}
 
 // fault is one row of the table.
 type fault struct {
@@ -44,9 +52,11 @@ type fault struct {
 var offlineFaults = []fault{
 	{name: "offline: kill -9 leader", killed: faults.Leader, duration: 3 * time.Second},
 	{name: "offline: two down 20 s, leader survives", killed: faults.Followers, duration: 20 * time.Second},
-	{name: "offline: two down 20 s, follower survives", killed: faults.AllBut(faults.Third), duration: 20 * time.Second},
+	{name: "offline: two down 20 s, follower survives", killed: faults.AllBut(faults.Third),
+		duration: 20 * time.Second},
 	{name: "offline: move to an idle node", killed: faults.Leader, duration: 3 * time.Second, idle: true},
-	{name: "offline: move to an idle node, two down 8 s, shuffled", killed: faults.AllBut(faults.Third), duration: 8 * time.Second, idle: true, shuffled: true},
+	{name: "offline: move to an idle node, two down 8 s, shuffled", killed: faults.AllBut(faults.Third),
+		duration: 8 * time.Second, idle: true, shuffled: true},
 }
 
 // TestOfflineFaults runs each fault that matches $FAULTS, $SEQD_SCALE times. One round of all faults takes
@@ -71,7 +81,8 @@ func TestOfflineFaults(t *testing.T) {
 		testskip.OnRequest(t, false, "a value of FAULTS that matches an offline fault")
 	}
 
-	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
+	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n",
+		offline, rate, time.Second/loginInterval, rounds)
 	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)
 	must.OK(t, printTable(os.Stdout, summaries))
 }
@@ -124,7 +135,8 @@ func (f fault) run(t *testing.T, s *summary) {
 	s.reconnects = append(s.reconnects, observed.reconnects...)
 	failed := s.addCalls(observed.calls, at, killed)
 	for _, call := range failed[:min(len(failed), maxProblems)] {
-		t.Errorf("a call that began %v after the kill failed after %v: %v", call.begin-at.outage, call.end-call.begin, call.err)
+		t.Errorf("a call that began %v after the kill failed after %v: %v",
+			call.begin-at.outage, call.end-call.begin, call.err)
 	}
 
 	logSlowest(t, observed.calls, at, killed)
@@ -137,12 +149,14 @@ func (f fault) run(t *testing.T, s *summary) {
 // logSlowest shows when the slowest calls of the outage began, which helps to tell a stall from noise.
 func logSlowest(t *testing.T, calls []call, at timeline, killed []int) {
 	calls = slices.DeleteFunc(slices.Clone(calls), func(c call) bool {
-		return c.end-c.begin <= slowCall || c.end < at.outage || c.begin >= at.recovery || slices.Contains(killed, c.node)
+		return c.end-c.begin <= slowCall || c.end < at.outage || c.begin >= at.recovery ||
+			slices.Contains(killed, c.node)
 	})
 
 	slices.SortFunc(calls, func(a, b call) int { return cmp.Compare(b.end-b.begin, a.end-a.begin) })
 	for _, c := range calls[:min(len(calls), 3)] {
-		t.Logf("a call that began %s after the kill took %s", milliseconds(c.begin-at.outage), milliseconds(c.end-c.begin))
+		t.Logf("a call that began %s after the kill took %s",
+			milliseconds(c.begin-at.outage), milliseconds(c.end-c.begin))
 	}
 }
 
@@ -167,8 +181,9 @@ func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 
-	_, err := sqltest.TryRun(ctx, c.DSN(0), fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
-		"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label))
+	_, err := sqltest.TryRun(ctx, c.DSN(0),
+		fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
+			"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label))
 	must.OK(t, err)
 	return c
 }
@@ -229,7 +244,14 @@ func (f fault) drain(l *load, node int, last int64) (draws []history.Call, err e
 
 		end := l.now()
 		for i, v := range values { // The begin times give the order within the session.
-			draws = append(draws, history.Call{First: v, Last: v, Session: session, Node: node, Begin: begin + time.Duration(i), End: end})
+			draws = append(draws, history.Call{
+				First:   v,
+				Last:    v,
+				Session: session,
+				Node:    node,
+				Begin:   begin + time.Duration(i),
+				End:     end,
+			})
 		}
 
 		if err := f.toPositions(l, draws[len(draws)-len(values):]); err != nil {

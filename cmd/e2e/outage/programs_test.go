@@ -98,7 +98,10 @@ func preparePrograms(t *testing.T) []program {
 	}
 
 	script := func(caller, interpreter, option, code string) program {
-		return program{callers: []string{caller}, command: func(r route) *exec.Cmd { return exec.Command(interpreter, option, r.adapt(code)) }}
+		return program{
+			callers: []string{caller},
+			command: func(r route) *exec.Cmd { return exec.Command(interpreter, option, r.adapt(code)) },
+		}
 	}
 
 	ids := source(t, "ids.py") + driver(t, "pace.py")
@@ -114,7 +117,9 @@ func preparePrograms(t *testing.T) []program {
 
 // compile writes the files to a directory and runs a compiler on them. The result is cached, so the files must not
 // contain addresses. toolchain identifies the other inputs.
-func compile(t *testing.T, toolchain string, files map[string]string, compiler func(dir string, paths []string) *exec.Cmd) string {
+func compile(
+	t *testing.T, toolchain string, files map[string]string, compiler func(dir string, paths []string) *exec.Cmd,
+) string {
 	dir, err := seqdserver.Cached("outage-program", toolchain+fmt.Sprint(files), func(dir string) error {
 		var paths []string
 		for name, text := range files {
@@ -139,12 +144,15 @@ func goProgram(t *testing.T) program {
 	const address = "host=ids1,ids2,ids3 port=5433"
 	pool := replace(t, source(t, "pool.go"), "const seqdURL = \""+address, `var seqdURL = os.Args[1] + "`)
 	files := map[string]string{
-		"pool.go": replace(t, pool, "import (", "import (\n\"os\""), "cache.go": source(t, "cache.go"), "pace.go": driver(t, "pace.go"),
+		"pool.go":  replace(t, pool, "import (", "import (\n\"os\""),
+		"cache.go": source(t, "cache.go"),
+		"pace.go":  driver(t, "pace.go"),
 	}
 
 	toolchain := runtime.Version() + seqdserver.Sources(t, manual.Path(t, "go.mod"))
 	dir := compile(t, toolchain, files, func(dir string, paths []string) *exec.Cmd {
-		return testenv.Tool("go", append([]string{"build", "-ldflags=-s -w", "-o", filepath.Join(dir, "program")}, paths...)...)
+		return testenv.Tool("go",
+			append([]string{"build", "-ldflags=-s -w", "-o", filepath.Join(dir, "program")}, paths...)...)
 	})
 
 	return program{
@@ -157,7 +165,8 @@ func goProgram(t *testing.T) program {
 func javaProgram(t *testing.T) program {
 	const address = "ids1:5433,ids2:5433,ids3:5433"
 	files := map[string]string{
-		"Orders.java": replace(t, source(t, "Orders.java"), `"`+address+`"`, `System.getProperty("hosts")`), "Pace.java": driver(t, "Pace.java"),
+		"Orders.java": replace(t, source(t, "Orders.java"), `"`+address+`"`, `System.getProperty("hosts")`),
+		"Pace.java":   driver(t, "Pace.java"),
 	}
 
 	javac, err := exec.LookPath("javac")
@@ -166,13 +175,16 @@ func javaProgram(t *testing.T) program {
 	must.OK(t, err)
 
 	dir := compile(t, javac, files, func(dir string, paths []string) *exec.Cmd {
-		return exec.Command(javac, append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-XDstringConcat=inline", "-d", dir}, paths...)...)
+		return exec.Command(javac, append([]string{
+			"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-XDstringConcat=inline", "-d", dir,
+		}, paths...)...)
 	})
 
 	return program{
 		callers: []string{"JDBC"},
 		command: func(r route) *exec.Cmd {
-			return exec.Command("java", "-Xint", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dhosts="+r.adapt(address), "-cp", jdbc+":"+dir, "Pace")
+			return exec.Command("java", "-Xint", "-XX:+UseSerialGC", "-XX:-UsePerfData",
+				"-Dhosts="+r.adapt(address), "-cp", jdbc+":"+dir, "Pace")
 		},
 	}
 }

@@ -71,7 +71,8 @@ func (s *site) checkClient(want state) error {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
 
-	conn, err := pgx.Connect(ctx, fmt.Sprintf("host=%s port=%d dbname=ids user=app target_session_attrs=read-write", s.lab.Addr(want.node), sqlPort))
+	conn, err := pgx.Connect(ctx, fmt.Sprintf("host=%s port=%d dbname=ids user=app target_session_attrs=read-write",
+		s.lab.Addr(want.node), sqlPort))
 	if err != nil {
 		if want.serves || (!want.silent && !strings.Contains(err.Error(), "read only")) {
 			return err
@@ -96,7 +97,8 @@ func (s *site) checkClient(want state) error {
 // admin requests a path from the admin port, as root on the node's machine.
 func (s *site) admin(node int, path string) (status int, body string, err error) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return s.lab.DialLocal(ctx, node, adminPort) }
-	return get(&http.Transport{DialContext: dial, DisableKeepAlives: true}, fmt.Sprint("http://127.0.0.1:", adminPort, path))
+	return get(&http.Transport{DialContext: dial, DisableKeepAlives: true},
+		fmt.Sprint("http://127.0.0.1:", adminPort, path))
 }
 
 func get(transport http.RoundTripper, url string) (status int, body string, err error) {
@@ -222,7 +224,8 @@ func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
 	const shipped = "examples/monitoring/"
 	dir := t.TempDir()
 	addr := ports.AddrForTest(t)
-	config := withHosts(t, seqdserver.Sources(t, manual.Path(t, shipped+"prometheus.yml")), lab.Addr(0), lab.Addr(1), lab.Addr(2))
+	config := withHosts(t, seqdserver.Sources(t, manual.Path(t, shipped+"prometheus.yml")),
+		lab.Addr(0), lab.Addr(1), lab.Addr(2))
 	config = replace(t, config, "scrape_interval: 15s", "scrape_interval: 2s") + "global: {evaluation_interval: 1s}\n"
 	rules := seqdserver.Sources(t, manual.Path(t, shipped+"seqd.rules.yml"))
 	rules = regexp.MustCompile(`for: (\d+s|1m)\b`).ReplaceAllString(rules, "for: 2s")
@@ -239,7 +242,8 @@ func (p prometheus) await(t *testing.T, query string) {
 	t.Helper()
 
 	must.OK(t, sqltest.Retry(seqdserver.StartTimeout, func() error {
-		_, body, err := get(&http.Transport{DisableKeepAlives: true}, string(p)+"/api/v1/query?query="+url.QueryEscape(query))
+		_, body, err := get(&http.Transport{DisableKeepAlives: true},
+			string(p)+"/api/v1/query?query="+url.QueryEscape(query))
 		if !strings.Contains(body, `"value":`) {
 			return fmt.Errorf("no result from Prometheus for %s: error %v, response %s", query, err, body)
 		}

@@ -54,7 +54,11 @@ type site struct {
 func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 	s := &site{lab: lab, ids: newLedger()}
 	dir := t.TempDir()
-	o := seqdserver.ClusterOptions{Nodes: nodes, DataDir: dir, Args: []string{"--admin-listen", fmt.Sprint("0.0.0.0:", adminPort), "--admin-remote"}}
+	o := seqdserver.ClusterOptions{
+		Nodes:   nodes,
+		DataDir: dir,
+		Args:    []string{"--admin-listen", fmt.Sprint("0.0.0.0:", adminPort), "--admin-remote"},
+	}
 	must.OK(t, o.PlaceIn(s.lab, dir))
 
 	for i := range nodes {
@@ -111,7 +115,11 @@ func (s *site) startClients(t *testing.T, programs []program) {
 	haproxy := s.startHAProxy(t, recipes[0].Commands)
 	pgbouncer := bouncer.ForTest(t, haproxy, "transaction", 4, recipes[1].Commands...).Port
 	loopback := []string{"127.0.0.1"}
-	for _, r := range []route{{direct, s.hosts(), sqlPort}, {viaHAProxy, loopback, haproxy}, {viaPgBouncer, loopback, pgbouncer}} {
+	for _, r := range []route{
+		{direct, s.hosts(), sqlPort},
+		{viaHAProxy, loopback, haproxy},
+		{viaPgBouncer, loopback, pgbouncer},
+	} {
 		all := r.name == direct || (r.name == viaHAProxy && measure)
 		for _, p := range programs {
 			if all || p.pooled {
@@ -132,7 +140,8 @@ func (s *site) startClients(t *testing.T, programs []program) {
 func (s *site) startHAProxy(t *testing.T, recipe []string) int {
 	port, err := ports.Reserve()
 	must.OK(t, err)
-	text := replace(t, withHosts(t, strings.Join(recipe, "\n")+"\n", s.hosts()...), "bind :5433", fmt.Sprint("bind 127.0.0.1:", port))
+	text := replace(t, withHosts(t, strings.Join(recipe, "\n")+"\n", s.hosts()...),
+		"bind :5433", fmt.Sprint("bind 127.0.0.1:", port))
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	must.OK(t, os.WriteFile(file, []byte(text), 0o644))
 

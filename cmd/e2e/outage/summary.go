@@ -86,11 +86,13 @@ func milliseconds(d time.Duration) string { return fmt.Sprintf("%.1f ms", d.Seco
 // printTable prints one line for each period of each fault.
 func printTable(out io.Writer, summaries []*summary) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "FAULT\tPERIOD\tCALLS\tERRORS\tSLOWEST\tOVER %v\tRECONNECTS\tDUPLICATES\tSKIPPED\tTARGET\n", slowCall)
+	fmt.Fprintf(w,
+		"FAULT\tPERIOD\tCALLS\tERRORS\tSLOWEST\tOVER %v\tRECONNECTS\tDUPLICATES\tSKIPPED\tTARGET\n", slowCall)
 
 	for _, s := range summaries {
 		line := func(name, period string, l latency, rest string) {
-			fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%d\t%s\n", name, period, l.calls, l.errors, milliseconds(l.slowest), l.slow, rest)
+			fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%d\t%s\n", name, period, l.calls, l.errors,
+				milliseconds(l.slowest), l.slow, rest)
 		}
 		slowest := slices.Max(append([]time.Duration{0}, s.reconnects...))
 		line(s.name, "outage", s.outage, fmt.Sprintf("%d, max %s\t%d\t%d\t%s",

@@ -18,11 +18,12 @@ func TestSummary(t *testing.T) {
 		verdict    string
 		failed     int
 	}{
-		"fast call":                    {[]call{fast}, 0, "met", 0},
-		"no calls":                     {nil, 0, "missed", 0},
-		"duplicate":                    {[]call{fast}, 1, "missed", 0},
-		"slow call":                    {[]call{fast, slow}, 0, "missed", 0},
-		"noisy machine":                {[]call{slow, {killed, 110 * ms, 130 * ms, nil}}, 0, "missed (also without a fault)", 0},
+		"fast call": {[]call{fast}, 0, "met", 0},
+		"no calls":  {nil, 0, "missed", 0},
+		"duplicate": {[]call{fast}, 1, "missed", 0},
+		"slow call": {[]call{fast, slow}, 0, "missed", 0},
+		"noisy machine": {[]call{slow, {killed, 110 * ms, 130 * ms, nil}},
+			0, "missed (also without a fault)", 0},
 		"slow warm-up":                 {[]call{fast, {survivor, 0, 50 * ms, nil}}, 0, "met", 0},
 		"stall from before the outage": {[]call{fast, {survivor, 199 * ms, 250 * ms, nil}}, 0, "missed", 0},
 		"stall until the recovery":     {[]call{fast, {survivor, 250 * ms, 350 * ms, nil}}, 0, "missed", 0},

@@ -16,7 +16,10 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-var targetKinds = map[string]func(testing.TB, string) *tooltest.Database{"PostgreSQL": tooltest.InPostgres, "seqd": tooltest.InSeqd}
+var targetKinds = map[string]func(testing.TB, string) *tooltest.Database{
+	"PostgreSQL": tooltest.InPostgres,
+	"seqd":       tooltest.InSeqd,
+}
 
 // TestConcurrentWriters keeps the source slightly ahead of a target that is being written to, so that the writers
 // often pass the goal while the command runs. Moving the target backward would violate the primary key.
@@ -32,7 +35,8 @@ func TestConcurrentWriters(t *testing.T) {
 			}
 
 			for lead := int64(50); lead < 1e4; lead *= 4 {
-				position := from.Number("SELECT setval('t_id_seq', $1)", to.Number("SELECT last_value FROM t_id_seq")+lead)
+				position := from.Number("SELECT setval('t_id_seq', $1)",
+					to.Number("SELECT last_value FROM t_id_seq")+lead)
 				tooltest.Sync(from, to, 0)
 				if next := to.Number("SELECT nextval('t_id_seq')"); next <= position {
 					t.Fatalf("the target returned %d, but the source is at %d", next, position)
@@ -102,7 +106,8 @@ func TestNodeCacheIsDiscarded(t *testing.T) {
 
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	from := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
-	to := tooltest.NewDatabase(t, cluster.Nodes[1].Port(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
+	to := tooltest.NewDatabase(t, cluster.Nodes[1].Port(),
+		"CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
 	to.Number("SELECT nextval('s')")
 	tooltest.Sync(from, to, 0)
 
@@ -118,7 +123,8 @@ func TestBlockedSequence(t *testing.T) {
 	from := tooltest.InSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'")
 	to := tooltest.InPostgres(t, schema)
 	to.Exec("BEGIN; SELECT nextval('blocked')")
-	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--wait", "0"), "failed", "public.blocked", fmt.Sprint(to.Conn.PgConn().PID()))
+	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--wait", "0"), "failed",
+		"public.blocked", fmt.Sprint(to.Conn.PgConn().PID()))
 	to.Exec("COMMIT")
 	to.WantNext(map[string]int64{"a": 11, "blocked": 2, "c": 11})
 	tooltest.Sync(from, to, 0)
@@ -145,8 +151,10 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 	}}).Port, "SELECT")
 
 	bin := seqdserver.BinaryForTest(t)
-	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.DSN(), "host=new dbname=shop user=postgres", after.DSN(),
-		"host=old dbname=shop user=watcher", before.DSN(), "host=new dbname=shop user=mover", after.DSN(), "seqd sync", bin+" sync")
+	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.DSN(),
+		"host=new dbname=shop user=postgres", after.DSN(),
+		"host=old dbname=shop user=watcher", before.DSN(), "host=new dbname=shop user=mover", after.DSN(),
+		"seqd sync", bin+" sync")
 
 	stop := before.Write(insert)
 	section := manual.Section(t, "docs/postgresql-tools.md", "Cutover with logical replication")

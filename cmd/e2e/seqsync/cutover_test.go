@@ -71,7 +71,8 @@ CREATE SEQUENCE a; CREATE SEQUENCE b; SELECT setval('a', 100);
 CREATE FUNCTION use() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('a'); END $$;
 CREATE EVENT TRIGGER use ON ddl_command_start EXECUTE FUNCTION use()`)
 
-	tooltest.WantLine(t, tooltest.Sync(db, db, 1, "--map", "a=b", "--only", "a"), "failed", "still in use, and has reached 101")
+	tooltest.WantLine(t, tooltest.Sync(db, db, 1, "--map", "a=b", "--only", "a"),
+		"failed", "still in use, and has reached 101")
 	tooltest.Sync(db, db, 0, "--map", "a=b", "--only", "a", "--margin", "5")
 	if db.Number("SELECT nextval('b') - last_value FROM a") <= 0 {
 		t.Error("the target repeats a value of the source")
@@ -101,7 +102,8 @@ func copyKeys(t *testing.T, from, to *tooltest.Database, role string) {
 	t.Helper()
 
 	run := func(exit int, flags ...string) string {
-		return tooltest.Seqd(t, exit, append([]string{"sync", "--from", from.DSN() + role, "--to", to.DSN() + role}, flags...)...)
+		return tooltest.Seqd(t, exit,
+			append([]string{"sync", "--from", from.DSN() + role, "--to", to.DSN() + role}, flags...)...)
 	}
 
 	from.Exec(`INSERT INTO k.sequence_keys VALUES ('invoices', 'a''\', 10), ('invoices', 'ahead', 3), ('invoices', '', 1)`)
@@ -131,9 +133,12 @@ func TestKeys(t *testing.T) {
 	// A schema-only dump has announced keys. The command's setval must not be taken for the rest of that dump.
 	used := tooltest.InSeqd(t, keysSchema+"SELECT nextval('invoices')")
 	copyKeys(t, used, tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'"), "")
-	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, "CREATE SEQUENCE invoices"), 1), "failed", "CREATE EXTENSION seqd_keys")
-	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, keysSchema+"ALTER SEQUENCE invoices MAXVALUE 10"), 1), "failed", "no value within the target's bounds")
-	tooltest.WantLine(t, tooltest.Sync(restoredSeqd(t, keysSchema), tooltest.InSeqd(t, keysSchema), 2), "unchecked", "suspended")
+	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, "CREATE SEQUENCE invoices"), 1),
+		"failed", "CREATE EXTENSION seqd_keys")
+	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, keysSchema+"ALTER SEQUENCE invoices MAXVALUE 10"), 1),
+		"failed", "no value within the target's bounds")
+	tooltest.WantLine(t, tooltest.Sync(restoredSeqd(t, keysSchema), tooltest.InSeqd(t, keysSchema), 2),
+		"unchecked", "suspended")
 }
 
 // TestKeysInPostgres connects as a role that is subject to the extension's row-level security.
@@ -160,5 +165,6 @@ func TestKeysInPostgres(t *testing.T) {
 SET session_replication_role = replica; CREATE TRIGGER a BEFORE INSERT ON k.sequence_keys FOR EACH ROW EXECUTE FUNCTION spy()`)
 	tooltest.WantLine(t, tooltest.Sync(from, to, 1), "failed", "could run function public.spy()")
 	to.Exec("ALTER TABLE k.sequence_requests OWNER TO keeper")
-	tooltest.WantLine(t, tooltest.Sync(from, to, 2), "unchecked", "k.sequence_requests is not a table that belongs to a superuser")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 2), "unchecked",
+		"k.sequence_requests is not a table that belongs to a superuser")
 }

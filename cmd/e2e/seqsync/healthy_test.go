@@ -30,7 +30,8 @@ func replicate(from, to *tooltest.Database, table string) {
 // wantNewIDs inserts rows on the target. None may have an ID that either side holds.
 func wantNewIDs(from, to *tooltest.Database, table string, n int) {
 	from.T.Helper()
-	ids, err := sqltest.TryColumn[string](to.Conn, fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
+	ids, err := sqltest.TryColumn[string](to.Conn,
+		fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
 	if err != nil {
 		from.T.Errorf("%s: %v", table, err)
 	} else if from.Number("SELECT count(*) FROM "+table+" WHERE id::text = ANY ($1)", ids) > 0 {
@@ -41,21 +42,33 @@ func wantNewIDs(from, to *tooltest.Database, table string, n int) {
 // healthyTable creates a random table on both sides, and uses it only on the source.
 func healthyTable(r *rand.Rand, table string, from, to *tooltest.Database) {
 	increment := pick(r, 1, 1, 1, 2, 10, -1)
-	id := pick(r, "int DEFAULT nextval('T_seq')", "bigint DEFAULT nextval('T_seq')", "bigint DEFAULT scramble(nextval('T_seq'))",
-		"bigint DEFAULT next_T()", "bigint DEFAULT nextval('T_seq') * 10 + 1", "text DEFAULT md5(nextval('T_seq')::text)")
+	id := pick(r, "int DEFAULT nextval('T_seq')", "bigint DEFAULT nextval('T_seq')",
+		"bigint DEFAULT scramble(nextval('T_seq'))",
+		"bigint DEFAULT next_T()", "bigint DEFAULT nextval('T_seq') * 10 + 1",
+		"text DEFAULT md5(nextval('T_seq')::text)")
 
-	schema := strings.ReplaceAll(fmt.Sprintf("CREATE SEQUENCE T_seq INCREMENT %d CACHE %d; ", increment, pick(r, 1, 1, 20))+
-		"CREATE FUNCTION next_T() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('T_seq') $$; ", "T_seq", table+"_seq") +
-		"CREATE TABLE " + table + " (id " + strings.ReplaceAll(id, "T_seq", table+"_seq") + " PRIMARY KEY, amount numeric(12, %d) DEFAULT 1.125, state text DEFAULT 'new'" +
-		pick(r, "", "", ", name text DEFAULT md5(random()::text)", ", created timestamptz(%d) DEFAULT clock_timestamp()") + ")"
+	schema := strings.ReplaceAll(fmt.Sprintf("CREATE SEQUENCE T_seq INCREMENT %d CACHE %d; ",
+		increment, pick(r, 1, 1, 20))+
+		"CREATE FUNCTION next_T() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('T_seq') $$; ",
+		"T_seq", table+"_seq") +
+		"CREATE TABLE " + table + " (id " + strings.ReplaceAll(id, "T_seq", table+"_seq") +
+		" PRIMARY KEY, amount numeric(12, %d) DEFAULT 1.125, state text DEFAULT 'new'" +
+		pick(r, "", "", ", name text DEFAULT md5(random()::text)",
+			", created timestamptz(%d) DEFAULT clock_timestamp()") + ")"
 	for _, db := range []*tooltest.Database{from, to} {
 		db.Exec(strings.NewReplacer("next_T", "next_"+table, "%d", pick(r, "2", "4", "6")).Replace(schema))
 	}
 
 	insert := fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, 1+r.IntN(70))
-	steps := []string{insert, insert, insert + "; DELETE FROM " + table + " WHERE hashtext(id::text) % 3 = 0", insert + "; SELECT nextval('" + table + "_seq')"}
+	steps := []string{
+		insert,
+		insert,
+		insert + "; DELETE FROM " + table + " WHERE hashtext(id::text) % 3 = 0",
+		insert + "; SELECT nextval('" + table + "_seq')",
+	}
 	if strings.HasPrefix(id, "int") { // Seed rows and imports leave the source's sequence behind.
-		seed := fmt.Sprintf("INSERT INTO %s SELECT %d * g + sign(%[2]d) FROM generate_series(0, 90) g ON CONFLICT DO NOTHING", table, increment)
+		seed := fmt.Sprintf("INSERT INTO %s SELECT %d * g + sign(%[2]d) FROM generate_series(0, 90) g ON CONFLICT DO NOTHING",
+			table, increment)
 		steps = []string{insert, seed, insert + ";" + seed}
 	}
 
@@ -65,7 +78,8 @@ func healthyTable(r *rand.Rand, table string, from, to *tooltest.Database) {
 
 // randomUpdate returns an UPDATE of one row, a few rows or all rows of the table.
 func randomUpdate(r *rand.Rand, table string, changes ...string) string {
-	return fmt.Sprintf("UPDATE %s SET %s WHERE id IN (SELECT id FROM %[1]s ORDER BY id %[3]s LIMIT %[4]d)", table, pick(r, changes...), pick(r, "DESC", "DESC", "ASC"), pick(r, 1, 1, 5, 100))
+	return fmt.Sprintf("UPDATE %s SET %s WHERE id IN (SELECT id FROM %[1]s ORDER BY id %[3]s LIMIT %[4]d)",
+		table, pick(r, changes...), pick(r, "DESC", "DESC", "ASC"), pick(r, 1, 1, 5, 100))
 }
 
 // TestSafeMeansSuccess is the converse of TestSuccessMeansSafe. Only one side generates IDs at a time, so every run must
@@ -89,7 +103,8 @@ func TestSafeMeansSuccess(t *testing.T) {
 		final   []string
 	}{
 		{"two runs", func(from, to *tooltest.Database) { tooltest.Sync(from, to, 0) }, nil},
-		{"margin", func(from, to *tooltest.Database) { tooltest.Sync(from, to, 0, "--margin", "1000") }, []string{"--check"}},
+		{"margin", func(from, to *tooltest.Database) { tooltest.Sync(from, to, 0, "--margin", "1000") },
+			[]string{"--check"}},
 		{"fixed target", func(_, to *tooltest.Database) { fix(to) }, nil},
 		{"fixed source", func(from, _ *tooltest.Database) { fix(from) }, nil},
 	} {
@@ -110,7 +125,9 @@ func TestSafeMeansSuccess(t *testing.T) {
 			from.Exec(seeded)
 			to.Exec(seeded)
 			c.prepare(from, to)
-			each(func(table string) { change(from, randomUpdate(r, table, "amount = 2", "amount = 2, state = 'paid'")) })
+			each(func(table string) {
+				change(from, randomUpdate(r, table, "amount = 2", "amount = 2, state = 'paid'"))
+			})
 			tooltest.Sync(from, to, 0, "--dry-run")
 			tooltest.Sync(from, to, 0, c.final...)
 
@@ -181,7 +198,8 @@ func TestHarmlessDifferences(t *testing.T) {
 	t.Parallel()
 
 	const table = "CREATE TABLE t (id serial PRIMARY KEY);"
-	const imported, pooled = table + "INSERT INTO t SELECT generate_series(1, 50);", table + "ALTER SEQUENCE t_id_seq INCREMENT 50; INSERT INTO t SELECT generate_series(1, 87);"
+	const imported, pooled = table + "INSERT INTO t SELECT generate_series(1, 50);",
+		table + "ALTER SEQUENCE t_id_seq INCREMENT 50; INSERT INTO t SELECT generate_series(1, 87);"
 	const short = "CREATE TABLE t (id int GENERATED BY DEFAULT AS IDENTITY (MAXVALUE 99) PRIMARY KEY CHECK (id < 90));"
 	const wrapped = "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('s') $$; CREATE TABLE t (id bigint DEFAULT f()); INSERT INTO t DEFAULT VALUES"
 	const other = "CREATE TABLE u (id serial PRIMARY KEY); INSERT INTO u DEFAULT VALUES;"
@@ -189,17 +207,26 @@ func TestHarmlessDifferences(t *testing.T) {
 	const named = table + "ALTER TABLE t ADD name text;"
 
 	const filled = named + "INSERT INTO t (name) SELECT 'a' FROM generate_series(1, 50);"
-	const stamped = filled + "ALTER TABLE t ADD at timestamp; UPDATE t SET at = timestamp '2026-01-01' + id * interval '1.000123 s';"
+	const stamped = filled +
+		"ALTER TABLE t ADD at timestamp; UPDATE t SET at = timestamp '2026-01-01' + id * interval '1.000123 s';"
 	for name, c := range map[string]struct{ source, target, note string }{
-		"a column that is not replicated":     {filled, named + "INSERT INTO t SELECT generate_series(1, 50); SELECT setval('t_id_seq', 50)", "differs"},
-		"an update after a physical copy":     {filled + "UPDATE t SET name = 'b' WHERE id = 50; INSERT INTO t DEFAULT VALUES; SELECT pg_stat_force_next_flush()", filled, "differs"},
+		"a column that is not replicated": {filled,
+			named + "INSERT INTO t SELECT generate_series(1, 50); SELECT setval('t_id_seq', 50)", "differs"},
+		"an update after a physical copy": {filled +
+			"UPDATE t SET name = 'b' WHERE id = 50; INSERT INTO t DEFAULT VALUES; SELECT pg_stat_force_next_flush()",
+			filled, "differs"},
 		"imported rows and a repaired target": {imported, imported + "SELECT setval('t_id_seq', 50)", "not swapped"},
-		"imported rows and a manual margin":   {imported + other, imported + other + "SELECT setval('t_id_seq', 1000)", "not swapped"},
-		"imported rows and a used target":     {imported + other, imported + other + "SELECT setval('t_id_seq', 50); INSERT INTO t DEFAULT VALUES", ""},
-		"a repaired target at another offset": {table + "ALTER SEQUENCE t_id_seq INCREMENT 10 RESTART 7; INSERT INTO t SELECT FROM generate_series(1, 9)",
+		"imported rows and a manual margin": {imported + other,
+			imported + other + "SELECT setval('t_id_seq', 1000)", "not swapped"},
+		"imported rows and a used target": {imported + other,
+			imported + other + "SELECT setval('t_id_seq', 50); INSERT INTO t DEFAULT VALUES", ""},
+		"a repaired target at another offset": {table +
+			"ALTER SEQUENCE t_id_seq INCREMENT 10 RESTART 7; INSERT INTO t SELECT FROM generate_series(1, 9)",
 			table + "ALTER SEQUENCE t_id_seq INCREMENT 10; SELECT setval('t_id_seq', 91)", "takes the source's offset"},
-		"an update that records its time":    {stamped, stamped + "INSERT INTO t DEFAULT VALUES; UPDATE t SET name = 'b', at = now() WHERE id = 50; SELECT pg_stat_force_next_flush()", "differs"},
-		"pools at another offset":            {pooled + "SELECT setval('t_id_seq', 87)", pooled + "SELECT setval('t_id_seq', 101)", ""},
+		"an update that records its time": {stamped,
+			stamped + "INSERT INTO t DEFAULT VALUES; UPDATE t SET name = 'b', at = now() WHERE id = 50; SELECT pg_stat_force_next_flush()", "differs"},
+		"pools at another offset": {pooled + "SELECT setval('t_id_seq', 87)",
+			pooled + "SELECT setval('t_id_seq', 101)", ""},
 		"pools only on the source":           {pooled + "SELECT setval('t_id_seq', 101)", table, ""},
 		"the same few values":                {short + "INSERT INTO t DEFAULT VALUES", short, "only 98 values left"},
 		"a role that only applies changes":   {imported, imported + "GRANT INSERT ON t TO pg_monitor", "GRANT USAGE"},
@@ -217,13 +244,16 @@ func TestHarmlessDifferences(t *testing.T) {
 		})
 	}
 
-	tooltest.WantLine(t, tooltest.Sync(tooltest.InPostgres(t, other), tooltest.InSeqd(t, other+"CREATE SEQUENCE extra"), 0), "note", "public.extra")
+	tooltest.WantLine(t,
+		tooltest.Sync(tooltest.InPostgres(t, other), tooltest.InSeqd(t, other+"CREATE SEQUENCE extra"), 0),
+		"note", "public.extra")
 }
 
 func TestOmittedSequenceIsBehind(t *testing.T) {
 	t.Parallel()
 
-	const schema = keysSchema + "CREATE SEQUENCE a; CREATE SEQUENCE same; CREATE SEQUENCE late; CREATE TABLE t (id serial PRIMARY KEY);"
+	const schema = keysSchema +
+		"CREATE SEQUENCE a; CREATE SEQUENCE same; CREATE SEQUENCE late; CREATE TABLE t (id serial PRIMARY KEY);"
 	from := tooltest.InSeqd(t, schema)
 	to := tooltest.InSeqd(t, schema+"INSERT INTO t VALUES (3)")
 	from.Exec("SELECT setval('late', 7), k.nextval('invoices', 'key')")

@@ -57,7 +57,8 @@ CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE 
 	tooltest.WantLine(t, out, "note", "public.checked.id", "500 is outside CHECK constraint")
 	tooltest.WantLine(t, out, "note", "public.nested.id", "500 is outside the partition bounds")
 	tooltest.WantLine(t, out, "note", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
-	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--dry-run", "--margin", "600"), "failed", "public.checked.id", "only 0 more")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--dry-run", "--margin", "600"),
+		"failed", "public.checked.id", "only 0 more")
 	from.Exec("GRANT USAGE ON foreign_seq TO inserter" + unlimited)
 	out = tooltest.Sync(from, to, 1)
 	tooltest.WantLine(t, out, "failed", "public.child.parent", "only 67 more")
@@ -87,7 +88,8 @@ CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE 
 func TestConstraintsInSeqd(t *testing.T) {
 	t.Parallel()
 	const schema = "CREATE TABLE a (id serial PRIMARY KEY CHECK (id > 0)); CREATE TABLE b (id serial PRIMARY KEY CHECK (id <= 9))"
-	out := tooltest.Sync(tooltest.InPostgres(t, schema+"; ALTER TABLE b DROP CONSTRAINT b_id_check"), tooltest.InSeqd(t, schema), 1)
+	out := tooltest.Sync(tooltest.InPostgres(t, schema+"; ALTER TABLE b DROP CONSTRAINT b_id_check"),
+		tooltest.InSeqd(t, schema), 1)
 	tooltest.WantLine(t, out, "failed", "public.b.id", "10 is outside CHECK constraint")
 	tooltest.WantLine(t, out, "1 up to date, 1 failed")
 }

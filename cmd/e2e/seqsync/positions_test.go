@@ -54,7 +54,8 @@ func copyPositions(t *testing.T, from, to *tooltest.Database) {
 
 	tooltest.WantLine(t, tooltest.Sync(from, to, 0, "--check"), "13 up to date")
 	to.WantNext(map[string]int64{
-		"orders_id_seq": 101, "imported_id_seq": 5001, "local_id_seq": 301, oddName: 42, "down": -501, "unused": 1, "once": 2,
+		"orders_id_seq": 101, "imported_id_seq": 5001, "local_id_seq": 301, oddName: 42,
+		"down": -501, "unused": 1, "once": 2,
 		"restarted": 70, "ahead": 901, "cached": 21, "pooled": 1051, "parity": 104, "ring": 1,
 	})
 
@@ -63,8 +64,12 @@ func copyPositions(t *testing.T, from, to *tooltest.Database) {
 
 func TestPositions(t *testing.T) {
 	t.Parallel()
-	t.Run("PostgreSQL to seqd", func(t *testing.T) { copyPositions(t, tooltest.InPostgres(t, onSource), tooltest.InSeqd(t, onTarget)) })
-	t.Run("seqd to PostgreSQL", func(t *testing.T) { copyPositions(t, tooltest.InSeqd(t, onSource), tooltest.InPostgres(t, onTarget)) })
+	t.Run("PostgreSQL to seqd", func(t *testing.T) {
+		copyPositions(t, tooltest.InPostgres(t, onSource), tooltest.InSeqd(t, onTarget))
+	})
+	t.Run("seqd to PostgreSQL", func(t *testing.T) {
+		copyPositions(t, tooltest.InSeqd(t, onSource), tooltest.InPostgres(t, onTarget))
+	})
 }
 
 func TestThroughPgBouncer(t *testing.T) {
@@ -87,7 +92,8 @@ func TestThroughPgBouncer(t *testing.T) {
 func TestOtherVersions(t *testing.T) {
 	others := pgserver.OthersForTest(t)
 	if len(others) == 0 {
-		testskip.Missing(t, testskip.Clients, errors.New("PostgreSQL 15 is the only version; to install others, run: "+pgserver.Install))
+		testskip.Missing(t, testskip.Clients,
+			errors.New("PostgreSQL 15 is the only version; to install others, run: "+pgserver.Install))
 	}
 
 	t.Parallel()
@@ -114,9 +120,11 @@ CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; SELECT setval('wrapped', 5);
 CREATE TABLE sites (id serial PRIMARY KEY); INSERT INTO sites VALUES (49000), (58000), (1000000000);
 CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
 
-	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--only", "fine,typo"), `--only "typo" matches no sequence`, "nothing was changed")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--only", "fine,typo"),
+		`--only "typo" matches no sequence`, "nothing was changed")
 	tooltest.WantLine(t, tooltest.Sync(tooltest.InSeqd(t, "SELECT"), to, 2), "has none of the target's sequences")
-	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--only", "un*", "--scan", "1kB"), "unchecked", "public.unindexed.id", "--scan")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--only", "un*", "--scan", "1kB"),
+		"unchecked", "public.unindexed.id", "--scan")
 	out := tooltest.Sync(from, to, 1)
 	tooltest.WantLine(t, out, "failed", "public.missing", "the target has no sequence")
 	tooltest.WantLine(t, out, "note", "public.extra", "the source has no such sequence")
@@ -127,10 +135,12 @@ CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
 	tooltest.WantLine(t, out, "note", "public.wrapped", "CYCLE")
 
 	to.WantNext(map[string]int64{
-		"fine": 40001, "opposite": -1, "bounded": 1, "narrow": 1, "sites_id_seq": 58001, "wrapped": 6, "unindexed_id_seq": 50001,
+		"fine": 40001, "opposite": -1, "bounded": 1, "narrow": 1, "sites_id_seq": 58001,
+		"wrapped": 6, "unindexed_id_seq": 50001,
 	})
 
-	tooltest.Sync(from, to, 0, "--except", `"public"."missing",opposite,bounded,narrow`, "--max-gap", "1000000000", "--margin", "100")
+	tooltest.Sync(from, to, 0, "--except", `"public"."missing",opposite,bounded,narrow`,
+		"--max-gap", "1000000000", "--margin", "100")
 	to.WantNext(map[string]int64{"fine": 40101, "sites_id_seq": 1000000001})
 }
 
@@ -139,13 +149,15 @@ func TestPrivileges(t *testing.T) {
 
 	const schema = "SET ROLE owner; CREATE TABLE a (id serial PRIMARY KEY); RESET ROLE; CREATE SEQUENCE b; ALTER SEQUENCE b OWNER TO mover;"
 	const setup = "GRANT CREATE ON SCHEMA public TO owner;" + schema
-	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
+	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+
+		setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
 	to := tooltest.InPostgres(t, setup+"GRANT UPDATE ON a_id_seq TO mover")
 	defer to.Exec("DROP OWNED BY owner, mover")
 	defer from.Exec("DROP OWNED BY owner, mover")
 
 	args := []string{"sync", "--from", from.DSN() + " user=mover", "--to", to.DSN() + " user=mover"}
-	tooltest.WantLine(t, tooltest.Seqd(t, 2, append(args, "--check", "--only", "a_id_seq")...), "unchecked", "public.a_id_seq", "permission denied")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, append(args, "--check", "--only", "a_id_seq")...),
+		"unchecked", "public.a_id_seq", "permission denied")
 
 	to.Exec(tooltest.Sync(from, to, 0, "--print-grants", "mover", "--check"))
 	tooltest.Seqd(t, 1, append(args, "--check")...)
@@ -153,7 +165,8 @@ func TestPrivileges(t *testing.T) {
 	to.WantNext(map[string]int64{"a_id_seq": 1, "b": 1})
 
 	to.Exec(tooltest.Sync(from, to, 0, "--print-grants", "mover"))
-	tooltest.WantLine(t, tooltest.Seqd(t, 2, "sync", "--from", from.DSN(), "--to", to.DSN()+" options='-c default_transaction_read_only=on'"), "read-only")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "sync", "--from", from.DSN(),
+		"--to", to.DSN()+" options='-c default_transaction_read_only=on'"), "read-only")
 	tooltest.Seqd(t, 0, args...)
 	to.WantNext(map[string]int64{"a_id_seq": 8, "b": 8})
 }
@@ -180,13 +193,19 @@ INSERT INTO labels VALUES ('INV-9000'), ('INV-18000')`
 		to := tooltest.InPostgres(t, schema)
 		out := tooltest.Sync(from, to, 1)
 		tooltest.WantLine(t, out, "failed", "public.site_id_seq", "contains 1000001", "MAXVALUE below 1000001")
-		tooltest.WantLine(t, out, "failed", "public.long_id_seq", "contains 99020000 after a gap of 20000", "raise --max-gap to at least 20000")
+		tooltest.WantLine(t, out, "failed", "public.long_id_seq", "contains 99020000 after a gap of 20000",
+			"raise --max-gap to at least 20000")
 		tooltest.WantLine(t, out, "failed", "public.down", "public.b.id", "MINVALUE above -80000")
 		tooltest.WantLine(t, out, "failed", "public.bounded_id_seq", "contains 1000, which the sequence would reach")
 		tooltest.WantLine(t, out, "6 moved, 5 failed")
 
 		to.WantNext(map[string]int64{
-			"site_id_seq": 101, "long_id_seq": 99000001, "unindexed_id_seq": 27001, "bounded_id_seq": 11, "down": -36001, "label": 18001,
+			"site_id_seq":      101,
+			"long_id_seq":      99000001,
+			"unindexed_id_seq": 27001,
+			"bounded_id_seq":   11,
+			"down":             -36001,
+			"label":            18001,
 		})
 
 		tooltest.Sync(from, to, 0, "--only", "long_id_seq", "--max-gap", "20000")
@@ -228,7 +247,8 @@ INSERT INTO orders VALUES (5000000), (5000700)`)
 
 	// An application allocated a block of IDs and did not use all of them.
 	shop.Exec("INSERT INTO orders VALUES (5100712)")
-	tooltest.WantLine(t, tooltest.Sync(shop, restored, 1, "--map", "orders_id_seq=orders"), "failed", "gap of 100000", "raise --max-gap")
+	tooltest.WantLine(t, tooltest.Sync(shop, restored, 1, "--map", "orders_id_seq=orders"),
+		"failed", "gap of 100000", "raise --max-gap")
 	tooltest.Sync(shop, restored, 0, "--map", "orders_id_seq=orders", "--max-gap", "100000")
 	restored.WantNext(map[string]int64{"orders": 5100713})
 
@@ -239,7 +259,8 @@ INSERT INTO orders VALUES (5000000), (5000700)`)
 	restored.WantNext(map[string]int64{"wide_id_seq": 3000000008})
 
 	// In the other direction, the fed sequence must stay in its block.
-	tooltest.WantLine(t, tooltest.Sync(restored, shop, 1, "--only", "fed_id_seq"), "failed", "seqd feed limits the target")
+	tooltest.WantLine(t, tooltest.Sync(restored, shop, 1, "--only", "fed_id_seq"),
+		"failed", "seqd feed limits the target")
 	if next := shop.Number("SELECT nextval('fed_id_seq')"); next > 2 {
 		t.Errorf("the fed sequence was moved to %d", next)
 	}
@@ -265,7 +286,10 @@ func BenchmarkSync(b *testing.B) {
 	}
 
 	from := create(tooltest.NewDatabase(b, pg.Port, "SELECT"), true)
-	targets := map[string]*tooltest.Database{"PostgreSQL": create(tooltest.NewDatabase(b, pg.Port, "SELECT"), true), "seqd": create(tooltest.InSeqd(b, "SELECT"), false)}
+	targets := map[string]*tooltest.Database{
+		"PostgreSQL": create(tooltest.NewDatabase(b, pg.Port, "SELECT"), true),
+		"seqd":       create(tooltest.InSeqd(b, "SELECT"), false),
+	}
 	from.Exec("CHECKPOINT")
 	margin := 0
 	for _, name := range []string{"PostgreSQL", "seqd"} {
@@ -277,7 +301,8 @@ func BenchmarkSync(b *testing.B) {
 						continue
 					}
 					margin += 1000
-					tooltest.WantLine(b, tooltest.Sync(from, targets[name], 0, "--margin", fmt.Sprint(margin)), fmt.Sprint(tables, " moved"))
+					tooltest.WantLine(b, tooltest.Sync(from, targets[name], 0, "--margin", fmt.Sprint(margin)),
+						fmt.Sprint(tables, " moved"))
 				}
 			})
 		}

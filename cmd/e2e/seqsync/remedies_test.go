@@ -30,43 +30,69 @@ const (
 
 var remedies = map[string]remedy{
 	"missing sequence": {source: used, target: "SELECT", advice: "create it", onTarget: serial},
-	"renamed sequence": {source: used, target: serial + alter + "RENAME TO s; CREATE SEQUENCE u", before: []string{"--only", "t_id_seq"},
+	"renamed sequence": {source: used, target: serial + alter + "RENAME TO s; CREATE SEQUENCE u",
+		before: []string{"--only", "t_id_seq"},
 		advice: "or use --map", after: []string{"--map", "t_id_seq=s"}},
-	"unneeded sequence": {source: used + "CREATE SEQUENCE s", target: serial, advice: "does not need it, use --except", after: []string{"--except", "s"}},
-	"opposite directions": {source: used, target: serial + alter + "INCREMENT -1", advice: "give the target the source's INCREMENT, bounds and START",
+	"unneeded sequence": {source: used + "CREATE SEQUENCE s", target: serial,
+		advice: "does not need it, use --except", after: []string{"--except", "s"}},
+	"opposite directions": {source: used, target: serial + alter + "INCREMENT -1",
+		advice:   "give the target the source's INCREMENT, bounds and START",
 		onTarget: alter + "INCREMENT 1"},
-	"other increment": {source: even, target: serial, advice: "Change the target's INCREMENT", onTarget: alter + "INCREMENT 2"},
-	"own series":      {source: even, target: serial, advice: "give it a START in that series", onTarget: alter + "START 3"},
-	"other offset":    {source: even, target: serial + alter + "INCREMENT 2; SELECT nextval('t_id_seq')", advice: "run (ALTER SEQUENCE .*?) there", onTarget: "$1"},
-	"maxvalue":        {source: used, target: serial + alter + "MAXVALUE 9", advice: "raise MAXVALUE", onTarget: alter + "NO MAXVALUE"},
-	"minvalue": {source: serial + alter + "INCREMENT -1 MINVALUE -9999 RESTART -50; INSERT INTO t DEFAULT VALUES", target: serial + alter + "INCREMENT -1 MINVALUE -9",
+	"other increment": {source: even, target: serial, advice: "Change the target's INCREMENT",
+		onTarget: alter + "INCREMENT 2"},
+	"own series": {source: even, target: serial, advice: "give it a START in that series",
+		onTarget: alter + "START 3"},
+	"other offset": {source: even, target: serial + alter + "INCREMENT 2; SELECT nextval('t_id_seq')",
+		advice: "run (ALTER SEQUENCE .*?) there", onTarget: "$1"},
+	"maxvalue": {source: used, target: serial + alter + "MAXVALUE 9",
+		advice: "raise MAXVALUE", onTarget: alter + "NO MAXVALUE"},
+	"minvalue": {source: serial + alter + "INCREMENT -1 MINVALUE -9999 RESTART -50; INSERT INTO t DEFAULT VALUES",
+		target: serial + alter + "INCREMENT -1 MINVALUE -9",
 		advice: "lower MINVALUE", onTarget: alter + "MINVALUE -9999"},
-	"few values": {source: used, target: serial + alter + "MAXVALUE 60", advice: "values left; extend its range", onTarget: alter + "NO MAXVALUE"},
-	"key wraps": {source: used + alter + "MAXVALUE 60 CYCLE", target: serial + alter + "MAXVALUE 60 CYCLE", advice: "wraps around .*; extend its range",
+	"few values": {source: used, target: serial + alter + "MAXVALUE 60",
+		advice: "values left; extend its range", onTarget: alter + "NO MAXVALUE"},
+	"key wraps": {source: used + alter + "MAXVALUE 60 CYCLE", target: serial + alter + "MAXVALUE 60 CYCLE",
+		advice:   "wraps around .*; extend its range",
 		onTarget: alter + "NO MAXVALUE"},
-	"narrow column": {source: used + alter + "RESTART 40000", target: serial + "ALTER TABLE t ALTER id TYPE smallint", advice: "beyond 32767; change the column's type",
+	"narrow column": {source: used + alter + "RESTART 40000", target: serial + "ALTER TABLE t ALTER id TYPE smallint",
+		advice:   "beyond 32767; change the column's type",
 		onTarget: "ALTER TABLE t ALTER id TYPE int"},
-	"narrow foreign key": {source: used + alter + "RESTART 32760", target: serial + "CREATE TABLE c (t smallint REFERENCES t)", advice: "more values; change the column's type",
+	"narrow foreign key": {source: used + alter + "RESTART 32760",
+		target: serial + "CREATE TABLE c (t smallint REFERENCES t)", advice: "more values; change the column's type",
 		onTarget: "ALTER TABLE c ALTER t TYPE int"},
-	"check": {source: used, target: serial + "ALTER TABLE t ADD CONSTRAINT c CHECK (id < 60)", advice: "extend that range", onTarget: "ALTER TABLE t DROP CONSTRAINT c"},
-	"margin beyond a check": {source: used, target: serial + "ALTER TABLE t ADD CHECK (id < 9000)", before: []string{"--margin", "10000"}, advice: "or lower --margin",
+	"check": {source: used, target: serial + "ALTER TABLE t ADD CONSTRAINT c CHECK (id < 60)",
+		advice: "extend that range", onTarget: "ALTER TABLE t DROP CONSTRAINT c"},
+	"margin beyond a check": {source: used, target: serial + "ALTER TABLE t ADD CHECK (id < 9000)",
+		before: []string{"--margin", "10000"}, advice: "or lower --margin",
 		after: []string{"--margin", "100"}},
-	"privilege": {source: used + "GRANT ALL ON t, t_id_seq TO pg_monitor", target: serial + "GRANT ALL ON t TO pg_monitor", advice: "run (GRANT .*)",
+	"privilege": {source: used + "GRANT ALL ON t, t_id_seq TO pg_monitor",
+		target: serial + "GRANT ALL ON t TO pg_monitor", advice: "run (GRANT .*)",
 		onTarget: "$1"},
-	"negative values": {source: used + alter + "MINVALUE -2147483648 RESTART -2147483648; INSERT INTO t DEFAULT VALUES", target: serial + "SELECT setval('t_id_seq', 2000000000)",
-		advice: "give the target the source's MINVALUE and position", onTarget: alter + "MINVALUE -2147483648 RESTART -2147483648"},
-	"huge margin": {source: used, target: serial, before: []string{"--margin", "18446744073709551615"}, advice: "lower --margin", after: []string{"--margin", "9"}},
-	"exhausted": {source: used + alter + "AS bigint; SELECT setval('t_id_seq', 9223372036854775807)", target: serial, advice: "restart the sequence in a free range on both sides",
+	"negative values": {source: used + alter + "MINVALUE -2147483648 RESTART -2147483648; INSERT INTO t DEFAULT VALUES",
+		target:   serial + "SELECT setval('t_id_seq', 2000000000)",
+		advice:   "give the target the source's MINVALUE and position",
+		onTarget: alter + "MINVALUE -2147483648 RESTART -2147483648"},
+	"huge margin": {source: used, target: serial, before: []string{"--margin", "18446744073709551615"},
+		advice: "lower --margin", after: []string{"--margin", "9"}},
+	"exhausted": {source: used + alter + "AS bigint; SELECT setval('t_id_seq', 9223372036854775807)",
+		target: serial, advice: "restart the sequence in a free range on both sides",
 		onSource: alter + "RESTART 1000", onTarget: alter + "RESTART 1000"},
-	"own gap":        {source: farRow, target: serial, advice: `raise --max-gap to at least (\d+)`, after: []string{"--max-gap", "$1"}},
-	"foreign gap":    {source: farRow, target: serial, advice: `source's sequence a MAXVALUE below (\d+)`, onSource: alter + "MAXVALUE 499999"},
-	"replicated gap": {source: farRow, target: serial + "INSERT INTO t VALUES (500000)", advice: "target's sequence a MAXVALUE below 500000", onTarget: alter + "MAXVALUE 499999"},
-	"obstacle": {source: used + alter + "MAXVALUE 59; INSERT INTO t VALUES (60)", target: serial, advice: "move the sequence to a free range with setval",
+	"own gap": {source: farRow, target: serial, advice: `raise --max-gap to at least (\d+)`,
+		after: []string{"--max-gap", "$1"}},
+	"foreign gap": {source: farRow, target: serial, advice: `source's sequence a MAXVALUE below (\d+)`,
+		onSource: alter + "MAXVALUE 499999"},
+	"replicated gap": {source: farRow, target: serial + "INSERT INTO t VALUES (500000)",
+		advice: "target's sequence a MAXVALUE below 500000", onTarget: alter + "MAXVALUE 499999"},
+	"obstacle": {source: used + alter + "MAXVALUE 59; INSERT INTO t VALUES (60)", target: serial,
+		advice:   "move the sequence to a free range with setval",
 		onTarget: "SELECT setval('t_id_seq', 60)"},
-	"unindexed": {source: used + "ALTER TABLE t DROP CONSTRAINT t_pkey", target: serial, before: []string{"--scan", "1kB"}, advice: "raise --scan"},
-	"overlap": {source: used, target: serial + "INSERT INTO t SELECT FROM generate_series(1, 5)", advice: "give the target's own rows new IDs",
+	"unindexed": {source: used + "ALTER TABLE t DROP CONSTRAINT t_pkey", target: serial,
+		before: []string{"--scan", "1kB"}, advice: "raise --scan"},
+	"overlap": {source: used, target: serial + "INSERT INTO t SELECT FROM generate_series(1, 5)",
+		advice:   "give the target's own rows new IDs",
 		onTarget: "UPDATE t SET id = id + 100"},
-	"seems swapped": {source: serial + "INSERT INTO t SELECT generate_series(1, 9)", target: serial + "SELECT nextval('t_id_seq') FROM generate_series(1, 9)",
+	"seems swapped": {source: serial + "INSERT INTO t SELECT generate_series(1, 9)",
+		target: serial + "SELECT nextval('t_id_seq') FROM generate_series(1, 9)",
 		advice: `run (SELECT setval.*?\)) on the source`, onSource: "$1"},
 }
 
@@ -116,7 +142,8 @@ func TestSubscriberAsSource(t *testing.T) {
 	fresh := tooltest.InPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
 	slot := fmt.Sprint("move", old.Number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
 	old.Exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
-	fresh.Exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.DSN() + "' PUBLICATION move WITH (connect = false)")
+	fresh.Exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.DSN() +
+		"' PUBLICATION move WITH (connect = false)")
 	wantAdvice(fresh, old, "seem to be swapped: the source subscribes to the target")
 	tooltest.Sync(old, fresh, 0)
 	tooltest.Sync(fresh, old, 0, "--dry-run") // A rollback before any write.
@@ -141,7 +168,10 @@ func wantAdvice(from, to *tooltest.Database, advice string, flags ...string) *st
 func TestRemediesForFedTarget(t *testing.T) {
 	t.Parallel()
 
-	for last, advice := range map[string]string{"1500": "or detach the target", "2500": `detach the target with "seqd return" first`} {
+	for last, advice := range map[string]string{
+		"1500": "or detach the target",
+		"2500": `detach the target with "seqd return" first`,
+	} {
 		from := tooltest.InPostgres(t, used+alter+"RESTART "+last)
 		to := tooltest.InPostgres(t, serial+block)
 		wantAdvice(from, to, advice)
@@ -154,10 +184,13 @@ func TestRemediesForFedTarget(t *testing.T) {
 func TestRemediesForLabeledSequences(t *testing.T) {
 	t.Parallel()
 
-	const plain, timed = "CREATE SEQUENCE s; CREATE SEQUENCE other", "CREATE SEQUENCE s WITH (values = time); CREATE SEQUENCE other"
+	const plain, timed = "CREATE SEQUENCE s; CREATE SEQUENCE other",
+		"CREATE SEQUENCE s WITH (values = time); CREATE SEQUENCE other"
 	for advice, c := range map[string][3]string{
-		"pass the last ID in use to seqd.advance, and then use --except": {plain, timed, "SELECT seqd.advance('s', $1)"},
-		"with setval, and then use --except":                             {timed, plain, "SELECT setval('s', $1)"},
+		"pass the last ID in use to seqd.advance, and then use --except": {
+			plain, timed, "SELECT seqd.advance('s', $1)",
+		},
+		"with setval, and then use --except": {timed, plain, "SELECT setval('s', $1)"},
 	} {
 		from, to := tooltest.InSeqd(t, c[0]), tooltest.InSeqd(t, c[1])
 		last := from.Number("SELECT nextval('s')")
@@ -196,13 +229,20 @@ func TestRemediesForKeys(t *testing.T) {
 func TestRemediesAfterRestore(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, scramble+`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
+	shop := tooltest.InPostgres(t, scramble+
+		`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
 CREATE TABLE t (ring int DEFAULT nextval('ring'), bounded int DEFAULT nextval('bounded'), hashed bigint UNIQUE DEFAULT scramble(nextval('hashed')));
 INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
 
 	ids := restoredSeqd(t, "CREATE SEQUENCE unpaired; CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded; CREATE SEQUENCE hashed")
 	out := tooltest.Sync(shop, ids, 2, "--dry-run")
-	for name, function := range map[string]string{"unpaired": "seqd.advance", "unowned": "seqd.advance", "ring": "setval", "bounded": "seqd.advance", "hashed": "seqd.advance"} {
+	for name, function := range map[string]string{
+		"unpaired": "seqd.advance",
+		"unowned":  "seqd.advance",
+		"ring":     "setval",
+		"bounded":  "seqd.advance",
+		"hashed":   "seqd.advance",
+	} {
 		tooltest.WantLine(t, out, "unchecked public."+name+":", function+", and then use --except")
 		ids.Exec("SELECT " + function + "('" + name + "', 5000)")
 	}
@@ -239,9 +279,11 @@ func TestRemedyForCachedValues(t *testing.T) {
 	t.Parallel()
 
 	const schema = "CREATE SEQUENCE s CACHE 100; GRANT SELECT ON s TO PUBLIC;"
-	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN;"+schema+"SELECT setval('s', 50)")
+	from := tooltest.InPostgres(t,
+		"DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN;"+schema+"SELECT setval('s', 50)")
 	to := tooltest.InPostgres(t, schema+"SELECT nextval('s')")
-	tooltest.WantLine(t, tooltest.Seqd(t, 2, "sync", "--from", from.DSN(), "--to", to.DSN()+" user=guest"), "unchecked", "run the command as postgres")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "sync", "--from", from.DSN(), "--to", to.DSN()+" user=guest"),
+		"unchecked", "run the command as postgres")
 	tooltest.Sync(from, to, 0)
 	to.WantNext(map[string]int64{"s": 101})
 }

@@ -39,8 +39,10 @@ ALTER SEQUENCE moved_id_seq RESTART 50000000; SELECT setval('imported_id_seq', 7
 // useIDs allocates IDs of every kind, and stores them. The argument n is the number of IDs per sequence.
 func useIDs(ids, shop *tooltest.Database, n int, round string, sequences ...string) {
 	ids.T.Helper()
-	for _, name := range append(sequences, "orders_id_seq", "moved_id_seq", "imported_id_seq", "scans_id_seq", "events", "tickets") {
-		tooltest.Store(ids, shop, strings.TrimSuffix(name, "_id_seq"), fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", name, n))
+	for _, name := range append(sequences, "orders_id_seq", "moved_id_seq", "imported_id_seq",
+		"scans_id_seq", "events", "tickets") {
+		tooltest.Store(ids, shop, strings.TrimSuffix(name, "_id_seq"),
+			fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", name, n))
 	}
 
 	tooltest.Store(ids, shop, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
@@ -50,7 +52,8 @@ INSERT INTO snowflake_time AS t VALUES (7, 1000) ON CONFLICT (number) DO UPDATE 
 	for _, key := range []string{"before", "lost", "after"} {
 		if key == "before" || round != "before" {
 			id := key + round
-			shop.Exec(fmt.Sprintf("INSERT INTO documents VALUES ('%s', '%s', %d)", id, key, ids.Number("SELECT nextval('invoices', $1, $2)", key, id)))
+			shop.Exec(fmt.Sprintf("INSERT INTO documents VALUES ('%s', '%s', %d)",
+				id, key, ids.Number("SELECT nextval('invoices', $1, $2)", key, id)))
 		}
 	}
 }
@@ -60,7 +63,10 @@ INSERT INTO snowflake_time AS t VALUES (7, 1000) ON CONFLICT (number) DO UPDATE 
 func TestOldRestoreProcedure(t *testing.T) {
 	t.Parallel()
 
-	for command, other := range map[string]string{"seqd restore": "seqd cluster recover", "seqd cluster recover": "seqd restore"} {
+	for command, other := range map[string]string{
+		"seqd restore":         "seqd cluster recover",
+		"seqd cluster recover": "seqd restore",
+	} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 
@@ -71,12 +77,16 @@ func TestOldRestoreProcedure(t *testing.T) {
 			dir := t.TempDir()
 			clusterPort := ports.AddrForTest(t)
 			data := filepath.Join(dir, "data")
-			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
+			old := seqdserver.ForTest(t, seqdserver.Options{
+				DataDir: filepath.Join(dir, "old"),
+				Args:    []string{"--cluster-listen", clusterPort},
+			})
 			ids := tooltest.On(t, old, "postgres")
 			ids.Exec(idsSchema)
 			ids.Exec(tooltest.Seqd(t, 0, "feed", "--print-grants", "feeder", "--from", ids.DSN()))
 			useIDs(ids, shop, 10, "before")
-			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder", "--to", eu.DSN(), "--block", "100")
+			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder",
+				"--to", eu.DSN(), "--block", "100")
 
 			if command == "seqd restore" {
 				tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
@@ -92,11 +102,13 @@ func TestOldRestoreProcedure(t *testing.T) {
 			// The stored IDs must straddle the 4,096 values that seqd skips.
 			ids.Exec("SELECT count(nextval('orders_id_seq')), count(nextval('tickets')) FROM generate_series(1, 4000)")
 			useIDs(ids, shop, 1500, "lost", "refunds_id_seq")
-			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder", "--to", eu.DSN(), "--to", us.DSN(), "--block", "100000000")
+			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder",
+				"--to", eu.DSN(), "--to", us.DSN(), "--block", "100000000")
 			must.OK(t, old.Kill9())
 
 			must.OK(t, os.WriteFile(filepath.Join(dir, "lost-changes.sql"), []byte(lostChanges), 0o600))
-			followProcedure(t, dir, other, "/backups/seqd", "backup", "/srv/seqd", data, "host=a dbname=shop user=watcher", shop.DSN(),
+			followProcedure(t, dir, other, "/backups/seqd", "backup", "/srv/seqd", data,
+				"host=a dbname=shop user=watcher", shop.DSN(),
 				"host=b dbname=eu user=feeder", eu.DSN(), "host=c dbname=us user=feeder", us.DSN())
 
 			ids = tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
@@ -156,11 +168,15 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 func restoredSeqd(t *testing.T, setup string) *tooltest.Database {
 	dir := t.TempDir()
 	clusterPort := ports.AddrForTest(t)
-	old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
+	old := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: filepath.Join(dir, "old"),
+		Args:    []string{"--cluster-listen", clusterPort},
+	})
 	name := tooltest.NewDatabase(t, old.Port(), setup).Name
 	tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
 	must.OK(t, old.Kill9())
-	tooltest.Seqd(t, 0, "restore", filepath.Join(dir, "backup"), "--data-dir", filepath.Join(dir, "new"), "--skip", "100")
+	tooltest.Seqd(t, 0, "restore", filepath.Join(dir, "backup"),
+		"--data-dir", filepath.Join(dir, "new"), "--skip", "100")
 
 	return tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "new")}), name)
 }
@@ -181,28 +197,41 @@ CREATE SEQUENCE orders; CREATE SEQUENCE stale; CREATE SEQUENCE bounded_id_seq; C
 CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
 CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled'`)
 
-	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "fine_id_seq"), "unchecked", "public.fine_id_seq", "suspended")
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "fine_id_seq"),
+		"unchecked", "public.fine_id_seq", "suspended")
 	ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'")
 
 	out := tooltest.Sync(shop, ids, 2)
 	for name, advice := range map[string]string{
-		"orders": "--map NAME=public.orders", "own_id_seq": "--map", "stale": "ALTER SEQUENCE public.stale OWNED BY", "bounded_id_seq": "beyond 50",
-		"ring_id_seq": "CYCLE", "keyed_id_seq": "sequence_keys", "events": "seqd.advance", "tickets": "seqd.advance_shuffled",
+		"orders":         "--map NAME=public.orders",
+		"own_id_seq":     "--map",
+		"stale":          "ALTER SEQUENCE public.stale OWNED BY",
+		"bounded_id_seq": "beyond 50",
+		"ring_id_seq":    "CYCLE",
+		"keyed_id_seq":   "sequence_keys",
+		"events":         "seqd.advance",
+		"tickets":        "seqd.advance_shuffled",
 	} {
 		tooltest.WantLine(t, out, "unchecked public."+name+":", advice, "--except")
 	}
 
 	tooltest.WantLine(t, out, "1 up to date, 8 unchecked")
 	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "orders"), "unchecked public.orders")
-	tooltest.WantLine(t, tooltest.Sync(tooltest.NewDatabase(t, ids.Port, "CREATE SEQUENCE fine_id_seq"), ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
-	tooltest.WantLine(t, tooltest.Sync(tooltest.InPostgres(t, "SELECT"), &tooltest.Database{Port: ids.Port, Name: "postgres"}, 2), "has no sequences")
+	tooltest.WantLine(t, tooltest.Sync(tooltest.NewDatabase(t, ids.Port, "CREATE SEQUENCE fine_id_seq"),
+		ids, 2, "--only", "fine_id_seq"),
+		"unchecked", "restored too")
+	tooltest.WantLine(t,
+		tooltest.Sync(tooltest.InPostgres(t, "SELECT"), &tooltest.Database{Port: ids.Port, Name: "postgres"}, 2),
+		"has no sequences")
 
 	shop.Exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")
-	tooltest.Sync(shop, ids, 0, "--map", "named=public.orders", "--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
+	tooltest.Sync(shop, ids, 0, "--map", "named=public.orders",
+		"--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
 	ids.WantNext(map[string]int64{"orders": 5001, "stale": 6001})
 
 	// A node that has joined the restored one does not know of the restore.
-	tooltest.WantLine(t, tooltest.Sync(shop, tooltest.InSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"), "unchecked public.orders")
+	tooltest.WantLine(t, tooltest.Sync(shop, tooltest.InSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"),
+		"unchecked public.orders")
 }
 
 // After a restore, every column that uses a sequence is either read or reported.
@@ -220,7 +249,8 @@ CREATE SEQUENCE remote; CREATE FOREIGN TABLE remote_rows (id bigint DEFAULT next
 	const schema = "CREATE SEQUENCE label; CREATE SEQUENCE scaled; CREATE SEQUENCE hashed; CREATE SEQUENCE dated; CREATE SEQUENCE remote"
 	ids := restoredSeqd(t, schema)
 
-	tooltest.WantLine(t, tooltest.Sync(ids, shop, 2, "--margin", "100000"), "public.labels.id on the target contains 5000", "swap --from and --to", "nothing was changed")
+	tooltest.WantLine(t, tooltest.Sync(ids, shop, 2, "--margin", "100000"),
+		"public.labels.id on the target contains 5000", "swap --from and --to", "nothing was changed")
 	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--except", "*"), "leaves no sequence")
 	tooltest.Sync(shop, ids, 0, "--except", "label,scaled,hashed,dated,remote")
 
@@ -258,7 +288,8 @@ func TestRecoverDryRun(t *testing.T) {
 	wantNoChange := func(exit int, text string, flags ...string) {
 		t.Helper()
 		before := files()
-		tooltest.WantLine(t, tooltest.Seqd(t, exit, append([]string{"cluster", "recover", "--data-dir", dir}, flags...)...), text)
+		tooltest.WantLine(t,
+			tooltest.Seqd(t, exit, append([]string{"cluster", "recover", "--data-dir", dir}, flags...)...), text)
 		if !maps.Equal(before, files()) {
 			t.Errorf("recover %v changed the data directory", flags)
 		}

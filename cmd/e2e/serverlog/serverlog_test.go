@@ -48,7 +48,8 @@ func start(t *testing.T) *server {
 
 	addr := ports.AddrForTest(t)
 	s := &server{t: t, pipe: pipe, log: bufio.NewReader(pipe), admin: ports.AddrForTest(t)}
-	s.Cmd = seqdserver.Cmd(ctx, "--ephemeral", "--listen", addr, "--admin-listen", s.admin, "--cluster-listen=off", "--socket-dir=off")
+	s.Cmd = seqdserver.Cmd(ctx, "--ephemeral", "--listen", addr, "--admin-listen", s.admin,
+		"--cluster-listen=off", "--socket-dir=off")
 	s.Stderr = stderr
 	must.OK(t, s.Start())
 	t.Cleanup(func() {

@@ -62,8 +62,10 @@ func downloadSource(ctx context.Context, nameAndVersion, target string) error {
 	}
 
 	for _, command := range [][]string{{"update"}, {"source", "--only-source", "--download-only", nameAndVersion}} {
-		args := []string{"apt-get", "-q", "-o", "Dir::Etc::SourceList=/dev/null", "-o", "Dir::Etc::SourceParts=" + temp + "/sources",
-			"-o", "Dir::State::Lists=" + temp + "/lists", "-o", "Dir::Cache=" + temp + "/cache"}
+		args := []string{
+			"apt-get", "-q", "-o", "Dir::Etc::SourceList=/dev/null", "-o", "Dir::Etc::SourceParts=" + temp + "/sources",
+			"-o", "Dir::State::Lists=" + temp + "/lists", "-o", "Dir::Cache=" + temp + "/cache",
+		}
 		if _, err := output(ctx, temp, append(args, command...)...); err != nil {
 			return err
 		}

@@ -41,7 +41,8 @@ func (g goTests) prepare(ctx context.Context, dir string) (*program, error) {
 
 	// Compiling without optimization saves much more time than the tests lose. The compiler and the linker are also
 	// faster if they rarely collect garbage.
-	build := []string{"env", "GOGC=400", "go", "test", "-c", "-vet=off", "-gcflags=-N -l -dwarf=false", "-ldflags=-s -w", "-o", dir + "/"}
+	build := []string{"env", "GOGC=400", "go", "test", "-c", "-vet=off", "-gcflags=-N -l -dwarf=false",
+		"-ldflags=-s -w", "-o", dir + "/"}
 	for _, pkg := range g.packages {
 		build = append(build, path.Join(g.module, pkg))
 	}
@@ -67,7 +68,9 @@ func (g goTests) list(ctx context.Context, w *workspace) ([]string, error) {
 	var tests []string
 	for _, pkg := range g.packages {
 		before := len(tests)
-		err := w.runProcess(ctx, w.source, []string{g.binary(w.cache, pkg), "-test.list=^(Test|Example)"}, func(line string) {
+		err := w.runProcess(ctx, w.source, []string{
+			g.binary(w.cache, pkg), "-test.list=^(Test|Example)",
+		}, func(line string) {
 			tests = append(tests, goPrefix(pkg)+strings.TrimSpace(line))
 		})
 		if err != nil {
@@ -104,7 +107,9 @@ func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel
 			continue
 		}
 
-		args := []string{g.binary(w.cache, pkg), "-test.v=test2json", limit, "-test.run=^(" + strings.Join(names, "|") + ")$"}
+		args := []string{
+			g.binary(w.cache, pkg), "-test.v=test2json", limit, "-test.run=^(" + strings.Join(names, "|") + ")$",
+		}
 		wg.Go(func() { errs[i] = w.runProcess(ctx, filepath.Join(w.source, pkg), args, logs[i].add) })
 		if !parallel {
 			wg.Wait()
@@ -180,7 +185,9 @@ func (l *goLog) results() results {
 			found[name] = &result{Status: cmp.Or(t.status, failed), interrupted: t.status == ""}
 		}
 
-		hasFailedSubtest := func(other string) bool { return strings.HasPrefix(other, name+"/") && l.tests[other].failed() }
+		hasFailedSubtest := func(other string) bool {
+			return strings.HasPrefix(other, name+"/") && l.tests[other].failed()
+		}
 		if r := found[top]; r != nil && t.failed() && !slices.ContainsFunc(names, hasFailedSubtest) {
 			r.Failures = append(r.Failures, name+"\n"+t.output.String())
 		}

@@ -208,14 +208,18 @@ func (j *job) runSelected(ctx context.Context, s *suite, w *workspace) (results,
 
 // runWithRetries runs the tests in parallel, and then repeats those that failed unexpectedly, one at a time. A test
 // that failed only because another one crashed the process therefore passes in the end.
-func runWithRetries(ctx context.Context, f framework, w *workspace, tests []string, expected func(string, *result) bool) (results, error) {
+func runWithRetries(
+	ctx context.Context, f framework, w *workspace, tests []string, expected func(string, *result) bool,
+) (results, error) {
 	all, err := runAll(ctx, f, w, tests, true)
 	if err != nil {
 		return nil, err
 	}
 
 	for range retries {
-		tests = slices.DeleteFunc(tests, func(name string) bool { return all[name].Status != failed || expected(name, all[name]) })
+		tests = slices.DeleteFunc(tests, func(name string) bool {
+			return all[name].Status != failed || expected(name, all[name])
+		})
 		repeated, err := runAll(ctx, f, w, tests, false)
 		if err != nil {
 			return nil, err

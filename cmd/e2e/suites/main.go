@@ -35,9 +35,11 @@ const (
 )
 
 var (
-	names   = flag.String("suites", "", "the suites to run, separated by commas (default: all)")
-	only    = flag.String("run", "", "run only the tests whose names match this regular expression, and print their failures")
-	reuse   = flag.Bool("reuse", false, "reuse PostgreSQL's results from an earlier run of the same release, suite and harness")
+	names = flag.String("suites", "", "the suites to run, separated by commas (default: all)")
+	only  = flag.String("run", "",
+		"run only the tests whose names match this regular expression, and print their failures")
+	reuse = flag.Bool("reuse", false,
+		"reuse PostgreSQL's results from an earlier run of the same release, suite and harness")
 	rewrite = flag.Bool("rewrite", false, "write the counts to "+pagePath)
 )
 
@@ -93,7 +95,8 @@ func runSuites(ctx context.Context) error {
 
 	printTable(os.Stdout, reports)
 	if slices.ContainsFunc(reports, func(r *report) bool { return len(r.problems) > 0 }) {
-		err = fmt.Errorf("the results do not match the lists in %s; the output of the tests is in %s", testdata, cacheDir)
+		err = fmt.Errorf("the results do not match the lists in %s; the output of the tests is in %s",
+			testdata, cacheDir)
 	}
 	if *only == "" && (err == nil || *rewrite) {
 		err = errors.Join(err, checkPage(reports, *rewrite))
@@ -181,7 +184,8 @@ func postgresResults(ctx context.Context, j *job) (found results, err error) {
 		return nil, err
 	}
 
-	sources, err := seqdserver.ReadSources("cmd/e2e/suites/*.go", "cmd/e2e/harness/pgserver/*.go", filepath.Join(testdata, j.Suite+".txt"))
+	sources, err := seqdserver.ReadSources("cmd/e2e/suites/*.go", "cmd/e2e/harness/pgserver/*.go",
+		filepath.Join(testdata, j.Suite+".txt"))
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +195,8 @@ func postgresResults(ctx context.Context, j *job) (found results, err error) {
 		if found, err = j.start(ctx); err != nil {
 			return err
 		}
-		if j.Run != "" || slices.ContainsFunc(slices.Collect(maps.Values(found)), func(r *result) bool { return r.Status == failed }) {
+		if j.Run != "" || slices.ContainsFunc(slices.Collect(maps.Values(found)),
+			func(r *result) bool { return r.Status == failed }) {
 			return notReusable
 		}
 		return writeJSON(filepath.Join(dir, "results.json"), found)

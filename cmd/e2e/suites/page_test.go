@@ -11,6 +11,7 @@ func TestPageStatesTheTotal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if page := string(data); !pageTotal.MatchString(page) || withTotal(page) != page {
-		t.Errorf("%s states %q, but its table gives %q", pagePath, pageTotal.FindString(page), pageTotal.FindString(withTotal(page)))
+		t.Errorf("%s states %q, but its table gives %q",
+			pagePath, pageTotal.FindString(page), pageTotal.FindString(withTotal(page)))
 	}
 }

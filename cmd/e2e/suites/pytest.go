@@ -71,7 +71,8 @@ func (p pytest) source(ctx context.Context, dir string) (string, error) {
 	}
 
 	tests := cmp.Or(p.testDir, "tests")
-	if err := os.CopyFS(filepath.Join(source, tests), os.DirFS(filepath.Join(unpacked, tests))); err != nil || p.config == "" {
+	if err := os.CopyFS(filepath.Join(source, tests), os.DirFS(filepath.Join(unpacked, tests))); err != nil ||
+		p.config == "" {
 		return source, err
 	}
 

@@ -119,7 +119,8 @@ func (r *report) printDetails(w io.Writer) {
 
 func printTable(w io.Writer, reports []*report) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\nSuite\tVersion\tPass on PostgreSQL\tPass on seqd\tExpected differences\tProblems\tSkipped\tLeft out")
+	fmt.Fprintln(table,
+		"\nSuite\tVersion\tPass on PostgreSQL\tPass on seqd\tExpected differences\tProblems\tSkipped\tLeft out")
 	for _, r := range reports {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n",
 			r.suite.name, r.version, r.onPostgres, r.onSeqd, r.expected, len(r.problems), r.skipped, r.leftOut)
@@ -141,7 +142,8 @@ func checkPage(reports []*report, rewrite bool) error {
 			r.onPostgres, r.onSeqd, r.onPostgres-r.onSeqd, testdata, r.suite.name)
 		old := regexp.MustCompile(`(?m)^.*/` + r.suite.name + `\.txt\) \|$`).FindString(page)
 		if old == "" || (old != row && !rewrite) {
-			return fmt.Errorf("%s must contain this row; to update existing rows, run make suites SUITESFLAGS=-rewrite\n%s", pagePath, row)
+			return fmt.Errorf("%s must contain this row; to update existing rows, run make suites SUITESFLAGS=-rewrite\n%s",
+				pagePath, row)
 		}
 		page = strings.Replace(page, old, row, 1)
 	}

@@ -58,7 +58,11 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 	}
 
 	if seqd != "" {
-		return startSeqd(seqdserver.Options{Binary: seqd, Listen: "127.0.0.1:" + strconv.Itoa(s.port), Args: args}, w.temp)
+		return startSeqd(seqdserver.Options{
+			Binary: seqd,
+			Listen: "127.0.0.1:" + strconv.Itoa(s.port),
+			Args:   args,
+		}, w.temp)
 	}
 	if s.hba != "" {
 		settings["hba_file"] = "hba_file" // Unlike the others, this path is relative to the working directory.

@@ -64,7 +64,10 @@ panic
 		t.Fatalf("got results for %d tests, want 2", len(found))
 	}
 
-	for name, want := range map[string]string{"TestFailed": "TestFailed/a\nwrong value\n", "TestCrashed": "TestCrashed\npanic\n"} {
+	for name, want := range map[string]string{
+		"TestFailed":  "TestFailed/a\nwrong value\n",
+		"TestCrashed": "TestCrashed\npanic\n",
+	} {
 		if r := found[name]; r.Status != failed || strings.Join(r.Failures, "") != want {
 			t.Errorf("%s: got %+v, want the failure %q", name, r, want)
 		}

@@ -53,13 +53,15 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 	var target string
 	switch r.IntN(9) {
 	case 0:
-		a.dotenv = append(a.dotenv, fmt.Sprintf("TEST_URL=postgres://postgres@127.0.0.1:%d/%s", port, pick("", "app_test", "${"+name+"}")))
+		a.dotenv = append(a.dotenv,
+			fmt.Sprintf("TEST_URL=postgres://postgres@127.0.0.1:%d/%s", port, pick("", "app_test", "${"+name+"}")))
 		target = `"$TEST_URL"`
 	case 1:
 		a.environment = append(a.environment, "PGSERVICEFILE="+services)
 		place("PGSERVICE", func() string { return pick("server", "app") })
 	case 2: // seqd does not know these variables.
-		target = fmt.Sprintf(`-p "${%s:-1}" -U postgres -d "${%s:-app_test}"`, place("APP_DB_PORT", constant(port)), name)
+		target = fmt.Sprintf(`-p "${%s:-1}" -U postgres -d "${%s:-app_test}"`,
+			place("APP_DB_PORT", constant(port)), name)
 	case 3: // The application has its own server, and a default for the database.
 		place(prefix+"USER", constant("postgres"))
 		target = fmt.Sprintf(`-p %d -U postgres -d "${%sDB:-app_test}"`, port, pick("DB_", "DATABASE_"))
@@ -67,7 +69,8 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 		target = fmt.Sprintf(`-p %d -U postgres -d "${%s:?}"`, port, name)
 	default:
 		target = fmt.Sprintf(`-h "${%s:-127.0.0.1}" ${%s:+-p $%[2]s} ${%s:+-U $%[3]s} ${%s:+-d $%[4]s}`,
-			place(prefix+"HOST", constant("127.0.0.1")), place(prefix+"PORT", constant(port)), place(prefix+"USER", constant("postgres")), name)
+			place(prefix+"HOST", constant("127.0.0.1")), place(prefix+"PORT", constant(port)),
+			place(prefix+"USER", constant("postgres")), name)
 	}
 
 	// Without a port, psql would try the default one. Port 1 keeps the test away from this machine's own server.
@@ -79,8 +82,10 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 // reaches runs the application with cmd, and returns the database of PostgreSQL that it has reached. It returns "seqd" for
 // the temporary server, and "" if the connection has failed.
 func (a application) reaches(t *testing.T, cmd *exec.Cmd) string {
-	cmd.Dir, cmd.Env = t.TempDir(), append([]string{"PATH=/usr/bin:/bin", "HOME=" + os.Getenv("HOME")}, a.environment...)
-	must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, ".env"), []byte(strings.Join(append(a.dotenv, "OTHER=1\n"), "\n")), 0o600))
+	cmd.Dir, cmd.Env = t.TempDir(),
+		append([]string{"PATH=/usr/bin:/bin", "HOME=" + os.Getenv("HOME")}, a.environment...)
+	must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, ".env"),
+		[]byte(strings.Join(append(a.dotenv, "OTHER=1\n"), "\n")), 0o600))
 
 	isSeqd, database, _ := strings.Cut(strings.TrimSpace(run(t, cmd).stdout), "|")
 	if isSeqd == "t" {

@@ -21,18 +21,22 @@ func TestCaveats(t *testing.T) {
 		flags, env        []string
 		want              string
 	}{
-		"skipped constraint":  {script: dump + exclusion, want: "--init skipped parts of the schema (seqd does not support"},
-		"hidden warnings":     {script: "SET client_min_messages = error;" + dump + exclusion, want: "--init skipped"},
-		"ignored error":       {script: "\\set ON_ERROR_STOP off\nCREATE TABLE t (id nonsense);", want: "--init skipped"},
-		"whole dump":          {script: dump + "SELECT pg_catalog.set_config('search_path', '', false); ALTER TABLE public.t OWNER TO app;"},
+		"skipped constraint": {script: dump + exclusion,
+			want: "--init skipped parts of the schema (seqd does not support"},
+		"hidden warnings": {script: "SET client_min_messages = error;" + dump + exclusion, want: "--init skipped"},
+		"ignored error": {script: "\\set ON_ERROR_STOP off\nCREATE TABLE t (id nonsense);",
+			want: "--init skipped"},
+		"whole dump": {script: dump +
+			"SELECT pg_catalog.set_config('search_path', '', false); ALTER TABLE public.t OWNER TO app;"},
 		"a script's warning":  {script: "DO $$BEGIN RAISE WARNING 'x: the affected rows'; END$$;"},
 		"two databases":       {env: urls, want: "DATABASE_URL, SHADOW_URL were one"},
 		"one database, twice": {env: []string{urls[0], "DIRECT_URL=postgres://127.0.0.1:1/app"}},
 		"recreate default":    {arguments: recreate, want: "pass --database NAME"},
-		"alias":               {script: "CREATE SEQUENCE s;", arguments: "-d seqd_run -c 'TABLE s'", flags: []string{"--database", "app"}},
-		"recreate own":        {arguments: "-d postgres " + recreate, flags: []string{"--database", "app"}},
-		"nearly full memory":  {arguments: fill, flags: []string{"--table-memory", "1MiB"}},
-		"only a dropped one":  {arguments: "-d template1 -c 'DROP DATABASE postgres'"},
+		"alias": {script: "CREATE SEQUENCE s;", arguments: "-d seqd_run -c 'TABLE s'",
+			flags: []string{"--database", "app"}},
+		"recreate own":       {arguments: "-d postgres " + recreate, flags: []string{"--database", "app"}},
+		"nearly full memory": {arguments: fill, flags: []string{"--table-memory", "1MiB"}},
+		"only a dropped one": {arguments: "-d template1 -c 'DROP DATABASE postgres'"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -42,7 +46,8 @@ func TestCaveats(t *testing.T) {
 				flags = append(flags, "--init", write(t, "schema.sql", c.script))
 			}
 
-			cmd := command(t, append(flags, "--", "sh", "-c", psql+" -X -v ON_ERROR_STOP=1 -c '' "+c.arguments+" 2>&1")...)
+			cmd := command(t,
+				append(flags, "--", "sh", "-c", psql+" -X -v ON_ERROR_STOP=1 -c '' "+c.arguments+" 2>&1")...)
 			cmd.Env = append(cmd.Env, c.env...)
 
 			got := run(t, cmd)

@@ -35,7 +35,8 @@ func TestFrameworks(t *testing.T) {
 	must.OK(t, err)
 
 	goTest := filepath.Join(t.TempDir(), "gotest")
-	out, err := testenv.Tool("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", goTest, "./testdata/gotest").CombinedOutput()
+	out, err := testenv.Tool("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", goTest, "./testdata/gotest").
+		CombinedOutput()
 	if err != nil {
 		t.Fatalf("go test -c: %v\n%s", err, out)
 	}
@@ -44,10 +45,12 @@ func TestFrameworks(t *testing.T) {
 		dir, want string
 		command   []string
 	}{
-		"pytest and Alembic": {"testdata", "3 passed", []string{python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_sqlalchemy.py"}},
-		"Django":             {"testdata/django", "Ran 6 tests", []string{python, "-m", "django", "test", "--settings", "settings"}},
-		"go test":            {"testdata/gotest", "PASS", []string{goTest}},
-		"ActiveRecord":       {"testdata", "ok", []string{"ruby", "resets.rb"}},
+		"pytest and Alembic": {"testdata", "3 passed",
+			[]string{python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_sqlalchemy.py"}},
+		"Django": {"testdata/django", "Ran 6 tests",
+			[]string{python, "-m", "django", "test", "--settings", "settings"}},
+		"go test":      {"testdata/gotest", "PASS", []string{goTest}},
+		"ActiveRecord": {"testdata", "ok", []string{"ruby", "resets.rb"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -77,8 +80,13 @@ func TestExampleWithBugs(t *testing.T) {
 		}
 	}
 
-	for mode, want := range map[string][]string{"ordinary": {"ok 1", "ok 2"}, "distinct": {"not ok 1", "ok 2"}, "large": {"not ok 1", "not ok 2"}} {
-		check(mode, runIn(t, example, env, append([]string{"--ids", mode, "--init", "schema.sql", "--"}, tests...)...), want...)
+	for mode, want := range map[string][]string{
+		"ordinary": {"ok 1", "ok 2"},
+		"distinct": {"not ok 1", "ok 2"},
+		"large":    {"not ok 1", "not ok 2"},
+	} {
+		check(mode, runIn(t, example, env, append([]string{"--ids", mode, "--init", "schema.sql", "--"}, tests...)...),
+			want...)
 	}
 
 	schema, err := os.ReadFile(filepath.Join(example, "schema.sql"))
@@ -92,7 +100,8 @@ func TestExampleWithBugs(t *testing.T) {
 
 func TestSchemaDumpHidesTheRanges(t *testing.T) {
 	dump := func(mode string) string {
-		got := runIn(t, example, nil, "--ids", mode, "--init", "schema.sql", "--", pgserver.Program(t, "pg_dump"), "--schema-only", "--restrict-key=k")
+		got := runIn(t, example, nil, "--ids", mode, "--init", "schema.sql",
+			"--", pgserver.Program(t, "pg_dump"), "--schema-only", "--restrict-key=k")
 		if got.status != 0 || !strings.Contains(got.stdout, "START WITH 1\n") {
 			t.Fatalf("%s: got %+v", mode, got)
 		}
@@ -105,7 +114,8 @@ func TestSchemaDumpHidesTheRanges(t *testing.T) {
 	}
 
 	first := func(script string) string {
-		return runIn(t, example, nil, "--ids", "large", "--init", script, "--", pgserver.Program(t, "psql"), "-XAtc", "SELECT nextval('orders_id_seq')").stdout
+		return runIn(t, example, nil, "--ids", "large", "--init", script, "--", pgserver.Program(t, "psql"),
+			"-XAtc", "SELECT nextval('orders_id_seq')").stdout
 	}
 	if got, want := first(write(t, "dump.sql", schema)), first("schema.sql"); got != want || len(got) < 17 {
 		t.Errorf("the first ID is %q after the dump, and %q after the script", got, want)

@@ -66,16 +66,22 @@ func TestStatusAndOutput(t *testing.T) {
 		args []string
 		want result // The standard error must contain want.stderr, and be empty if that is.
 	}{
-		"success":            {[]string{"--", "true"}, result{"", unused, 0}},
-		"failure":            {[]string{"--", "sh", "-c", "echo out; exit 7"}, result{"out\n", "", 7}},
-		"killed":             {[]string{"--", "sh", "-c", "kill -TERM $$"}, result{"", "", 143}},
-		"verbatim arguments": {[]string{"--", "printf", "[%s]", "a,b", `"q"`, "", " ", "--", "--all", "--help", "postgres://u:p@127.0.0.1"}, result{`[a,b]["q"][][ ][--][--all][--help][postgres://u:p@127.0.0.1]`, unused, 0}},
-		"no separator":       {[]string{"--database", "app", "sh", "-c", "echo $PGDATABASE", "--ids"}, result{"app\n", unused, 0}},
-		"core limit":         {[]string{"--", "sh", "-c", "ulimit -Hc"}, result{run(t, exec.Command("sh", "-c", "ulimit -Hc")).stdout, unused, 0}},
-		"not found":          {[]string{"--", "no-such-program"}, result{"", "command not found", 127}},
-		"path not found":     {[]string{"--", "./no-such-program"}, result{"", "command not found", 127}},
-		"not executable":     {[]string{"--", bad}, result{"", "permission denied", 126}},
-		"bad script":         {[]string{"--init", bad, "--", "echo", "ran"}, result{"", `type "nonsense" does not exist`, 125}},
+		"success": {[]string{"--", "true"}, result{"", unused, 0}},
+		"failure": {[]string{"--", "sh", "-c", "echo out; exit 7"}, result{"out\n", "", 7}},
+		"killed":  {[]string{"--", "sh", "-c", "kill -TERM $$"}, result{"", "", 143}},
+		"verbatim arguments": {[]string{
+			"--", "printf", "[%s]", "a,b", `"q"`, "", " ", "--", "--all", "--help", "postgres://u:p@127.0.0.1",
+		},
+			result{`[a,b]["q"][][ ][--][--all][--help][postgres://u:p@127.0.0.1]`, unused, 0}},
+		"no separator": {[]string{"--database", "app", "sh", "-c", "echo $PGDATABASE", "--ids"},
+			result{"app\n", unused, 0}},
+		"core limit": {[]string{"--", "sh", "-c", "ulimit -Hc"},
+			result{run(t, exec.Command("sh", "-c", "ulimit -Hc")).stdout, unused, 0}},
+		"not found":      {[]string{"--", "no-such-program"}, result{"", "command not found", 127}},
+		"path not found": {[]string{"--", "./no-such-program"}, result{"", "command not found", 127}},
+		"not executable": {[]string{"--", bad}, result{"", "permission denied", 126}},
+		"bad script": {[]string{"--init", bad, "--", "echo", "ran"},
+			result{"", `type "nonsense" does not exist`, 125}},
 		"a server's flag":    {[]string{"--data-dir", "data", "--", "true"}, result{"", "--data-dir", 2}},
 		"configuration file": {[]string{"--config", bad, "--", "true"}, result{"", "reads no configuration file", 2}},
 		"old version":        {[]string{"--postgresql-version", "14", "--", "true"}, result{"", "from 15 on", 2}},
@@ -83,7 +89,8 @@ func TestStatusAndOutput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got := run(t, command(t, c.args...))
-			if got.stdout != c.want.stdout || got.status != c.want.status || !strings.Contains(got.stderr, c.want.stderr) || (c.want.stderr == "" && got.stderr != "") {
+			if got.stdout != c.want.stdout || got.status != c.want.status ||
+				!strings.Contains(got.stderr, c.want.stderr) || (c.want.stderr == "" && got.stderr != "") {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})
@@ -93,8 +100,10 @@ func TestStatusAndOutput(t *testing.T) {
 func TestServerConfigurationIsIgnored(t *testing.T) {
 	home := t.TempDir()
 	cmd := command(t, "--", "sh", "-c", "echo $PGHOST:$PGPORT")
-	cmd.Env = append(cmd.Env, "HOME="+home, "TMPDIR="+home, "SEQD_DATA_DIR="+home+"/data", "SEQD_LISTEN=127.0.0.1:1", "SEQD_JOIN=127.0.0.1:1",
-		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret", "SEQD_INIT=missing.sql", "SEQD_SOCKET_DIR="+home,
+	cmd.Env = append(cmd.Env, "HOME="+home, "TMPDIR="+home, "SEQD_DATA_DIR="+home+"/data",
+		"SEQD_LISTEN=127.0.0.1:1", "SEQD_JOIN=127.0.0.1:1",
+		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret",
+		"SEQD_INIT=missing.sql", "SEQD_SOCKET_DIR="+home,
 		"SEQD_CONFIG="+write(t, "seqd.yaml", "database: live\nnot-a-key: 1\ndata-dir: "+home+"/other\n"))
 
 	got := run(t, cmd)
@@ -132,8 +141,10 @@ func TestPsqlIsTheDefault(t *testing.T) {
 	for range 8 {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			cmd := command(t, "--init", schema, "--database", "my app", "--superuser", "owner", "--set", "timezone=Asia/Tokyo")
-			cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(psql)+":/usr/bin:/bin", "PSQLRC=/dev/null", "PGHOSTADDR=127.0.0.2", "PGSERVICE=live", "PGSSLMODE=require")
+			cmd := command(t, "--init", schema, "--database", "my app", "--superuser", "owner",
+				"--set", "timezone=Asia/Tokyo")
+			cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(psql)+":/usr/bin:/bin", "PSQLRC=/dev/null",
+				"PGHOSTADDR=127.0.0.2", "PGSERVICE=live", "PGSSLMODE=require")
 			cmd.Stdin = strings.NewReader(`SELECT nextval('s'), current_database(), current_user, current_setting('timezone') \g (format=unaligned tuples_only)`)
 			if got, want := run(t, cmd), (result{stdout: "7|my app|owner|Asia/Tokyo\n"}); got != want {
 				t.Errorf("got %+v, want %+v", got, want)
@@ -143,8 +154,10 @@ func TestPsqlIsTheDefault(t *testing.T) {
 }
 
 func TestIDsNeedADisposableServer(t *testing.T) {
-	for _, flags := range []string{"--data-dir " + t.TempDir(), "--ephemeral --join 127.0.0.1:1", "--ephemeral --archive postgresql://127.0.0.1:1/archive"} {
-		args := append([]string{"--ids", "large", "--listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0"}, strings.Fields(flags)...)
+	for _, flags := range []string{"--data-dir " + t.TempDir(), "--ephemeral --join 127.0.0.1:1",
+		"--ephemeral --archive postgresql://127.0.0.1:1/archive"} {
+		args := append([]string{"--ids", "large", "--listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0"},
+			strings.Fields(flags)...)
 		if _, err := seqdserver.Run(args...); err == nil || !strings.Contains(err.Error(), "--ids: ") {
 			t.Errorf("%s: got %v", flags, err)
 		}
@@ -158,14 +171,18 @@ func TestServerWithIDsStaysAlone(t *testing.T) {
 	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", other}})
 
 	const want = "a server with --ids cannot be part of a cluster"
-	if _, err := seqdserver.Run("cluster", "join", "--node", alone, other); err == nil || !strings.Contains(err.Error(), want) {
+	if _, err := seqdserver.Run("cluster", "join", "--node", alone, other); err == nil ||
+		!strings.Contains(err.Error(), want) {
 		t.Errorf("joining another cluster: got %v", err)
 	}
 
-	joiner, err := proc.Start(seqdserver.Cmd(t.Context(), "--ephemeral", "--listen", "127.0.0.1:0", "--socket-dir", "off",
+	joiner, err := proc.Start(seqdserver.Cmd(t.Context(), "--ephemeral",
+		"--listen", "127.0.0.1:0", "--socket-dir", "off",
 		"--cluster-listen", ports.AddrForTest(t), "--join", alone), syscall.SIGKILL, nil)
 	must.OK(t, err)
-	sqltest.Eventually(t, "the new node logs why it cannot join", func() bool { return strings.Contains(joiner.Tail(), want) })
+	sqltest.Eventually(t, "the new node logs why it cannot join", func() bool {
+		return strings.Contains(joiner.Tail(), want)
+	})
 }
 
 // TestResetFromEmptyTable checks which servers let setval move a sequence backward if its table has never had rows.

@@ -54,18 +54,24 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		project
 		want string
 	}{
-		"renamed":            {project{init: schema, script: name + all + template + `q postgres 'SHOW app.mode'`}, "seqd_run 1 2 3 4 test"},
+		"renamed": {project{init: schema, script: name + all + template + `q postgres 'SHOW app.mode'`},
+			"seqd_run 1 2 3 4 test"},
 		"chosen":             {project{flags: chosen, init: schema, script: name + all + template}, "app 1 2 3 4"},
 		"created":            {project{script: create + all}, "1 2 3"},
 		"old name":           {project{script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
 		"created by workers": {project{script: `for i in 1 2 3 4; do q '' "CREATE DATABASE $DB_NAME" && echo won & done; wait`}, "won"},
 		"dropped":            {project{script: `q '' "DROP DATABASE $DB_NAME"; ` + name + `q '' 'SELECT 1'`}, "1"},
-		"from a template":    {project{init: "\\c template1\nCREATE SEQUENCE s;", script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
-		"new default":        {project{init: "\\c template1\nDROP DATABASE postgres; CREATE DATABASE postgres;", script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
-		"open session":       {project{script: besideSession}, "1 1"},
-		"recreated":          {project{init: schema, script: `q postgres "DROP DATABASE $DB_NAME"; ` + create + all}, "1 2 3"},
-		"read-only":          {project{flags: []string{"--set", "default_transaction_read_only=on"}, script: name}, "seqd_run"},
-		"own database":       {project{init: "CREATE DATABASE shop;", script: `echo ${DB_NAME:-shop} ${DB_USER:-app}`}, "shop app"},
+		"from a template": {project{init: "\\c template1\nCREATE SEQUENCE s;",
+			script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
+		"new default": {project{init: "\\c template1\nDROP DATABASE postgres; CREATE DATABASE postgres;",
+			script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
+		"open session": {project{script: besideSession}, "1 1"},
+		"recreated": {project{init: schema, script: `q postgres "DROP DATABASE $DB_NAME"; ` + create + all},
+			"1 2 3"},
+		"read-only": {project{flags: []string{"--set", "default_transaction_read_only=on"}, script: name},
+			"seqd_run"},
+		"own database": {project{init: "CREATE DATABASE shop;", script: `echo ${DB_NAME:-shop} ${DB_USER:-app}`},
+			"shop app"},
 	}) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
@@ -87,7 +93,8 @@ func TestRemainingAddressIsNamedFirst(t *testing.T) {
 
 	before, after, _ := strings.Cut(p.run(t).stderr, "started")
 	isNamed := strings.Contains(before, "export DIRECT_URL") && strings.Contains(before, "export DB_HOST")
-	if !isNamed || strings.Count(before, "\n") != 2 || strings.Contains(before, "secret") || !strings.Contains(after, unused) {
+	if !isNamed || strings.Count(before, "\n") != 2 || strings.Contains(before, "secret") ||
+		!strings.Contains(after, unused) {
 		t.Errorf("got %q before the command, and %q after it", before, after)
 	}
 

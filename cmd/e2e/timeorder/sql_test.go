@@ -31,7 +31,8 @@ func TestStatements(t *testing.T) {
 
 	n := sqltest.Value[int64](c, "SELECT values_given FROM seqd.stat_sequences()")
 	if n != o.count || sqltest.Value[int64](c, skipped) != 0 {
-		t.Errorf("the statistics count %d values and %d skipped, want %d and 0", n, sqltest.Value[int64](c, skipped), o.count)
+		t.Errorf("the statistics count %d values and %d skipped, want %d and 0",
+			n, sqltest.Value[int64](c, skipped), o.count)
 	}
 
 	at := sqltest.Value[time.Time](c, "SELECT ends_at FROM seqd.stat_sequences()")
@@ -83,9 +84,14 @@ func TestFunctions(t *testing.T) {
 	}
 
 	for at, want := range map[string]int64{
-		"2010-11-04 01:42:54.657 UTC": 0, "2010-11-04 01:42:54.658999 UTC": 1 << 22, "2010-11-04 01:42:54.6569 UTC": -1 << 22,
-		"1999-12-31 23:59:59.9999 UTC": (946684799999 - twitterEpoch) << 22,
-		"infinity":                     math.MaxInt64, "-infinity": math.MinInt64, "9999-01-01": math.MaxInt64, "1000-01-01": math.MinInt64,
+		"2010-11-04 01:42:54.657 UTC":    0,
+		"2010-11-04 01:42:54.658999 UTC": 1 << 22,
+		"2010-11-04 01:42:54.6569 UTC":   -1 << 22,
+		"1999-12-31 23:59:59.9999 UTC":   (946684799999 - twitterEpoch) << 22,
+		"infinity":                       math.MaxInt64,
+		"-infinity":                      math.MinInt64,
+		"9999-01-01":                     math.MaxInt64,
+		"1000-01-01":                     math.MinInt64,
 	} {
 		if got := sqltest.Value[int64](c, "SELECT seqd.value_at('events', '"+at+"')"); got != want {
 			t.Errorf("value_at(%s) = %d, want %d", at, got, want)
@@ -116,7 +122,8 @@ func TestAudit(t *testing.T) {
 
 	_, c := start(t, seqdserver.Options{})
 	c.Exec("CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time audit=blocks'")
-	values := sqltest.Value[[]int64](c, "SELECT array_agg(nextval('events') + length(pg_sleep(0.002)::text)) FROM generate_series(1, 3)")
+	values := sqltest.Value[[]int64](c,
+		"SELECT array_agg(nextval('events') + length(pg_sleep(0.002)::text)) FROM generate_series(1, 3)")
 	for _, v := range values {
 		got := sqltest.Value[string](c, "SELECT outcome || ' ' || (last - first) FROM seqd.who('events', $1)", v)
 		if got != "given 0" {
@@ -150,6 +157,7 @@ func TestAheadOfClockMetric(t *testing.T) {
 	text, err := io.ReadAll(response.Body)
 	must.OK(t, err)
 	if !regexp.MustCompile(`(?m)^seqd_sequence_ahead_of_clock_seconds\{.*sequence="events"\} 3[3-6]\d\d`).Match(text) {
-		t.Errorf("no sequence is an hour ahead of the clock: %s", regexp.MustCompile(`(?m)^seqd_sequence_.*`).FindAll(text, -1))
+		t.Errorf("no sequence is an hour ahead of the clock: %s",
+			regexp.MustCompile(`(?m)^seqd_sequence_.*`).FindAll(text, -1))
 	}
 }

@@ -61,7 +61,8 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	status := ping(ctx, cfg)
-	fmt.Fprintf(stdout, "%s:%s - %s\n", shown.Host, shown.Port, [...]string{"accepting connections", "rejecting connections", "no response"}[status])
+	fmt.Fprintf(stdout, "%s:%s - %s\n",
+		shown.Host, shown.Port, [...]string{"accepting connections", "rejecting connections", "no response"}[status])
 	return status
 }
 

@@ -85,7 +85,8 @@ func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Show
 	defaults := map[string]string{
 		"PGHOST": cmp.Or(values['h'], os.Getenv("PGHOST"), host),
 		"PGPORT": cmp.Or(values['p'], os.Getenv("PGPORT"), port),
-		"PGUSER": cmp.Or(values['U'], os.Getenv("PGUSER"), os.Getenv("POSTGRES_USER"), os.Getenv("SEQD_SUPERUSER"), "postgres"),
+		"PGUSER": cmp.Or(values['U'], os.Getenv("PGUSER"), os.Getenv("POSTGRES_USER"),
+			os.Getenv("SEQD_SUPERUSER"), "postgres"),
 	}
 
 	text := values['d']
@@ -114,7 +115,12 @@ func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Show
 // no socket, it returns the default TCP address.
 func localServer() (host, port string) {
 	const prefix = ".s.PGSQL."
-	for _, dir := range []string{entrypoint.SocketDir, os.Getenv("PGDATA"), entrypoint.PostgresDataDir, os.Getenv("SEQD_DATA_DIR")} {
+	for _, dir := range []string{
+		entrypoint.SocketDir,
+		os.Getenv("PGDATA"),
+		entrypoint.PostgresDataDir,
+		os.Getenv("SEQD_DATA_DIR"),
+	} {
 		entries, _ := os.ReadDir(dir) // A directory that cannot be read has no usable socket.
 		for _, e := range entries {
 			if port, ok := strings.CutPrefix(e.Name(), prefix); ok && e.Type() == os.ModeSocket && filepath.IsAbs(dir) {

@@ -18,7 +18,8 @@ import (
 )
 
 var psqlOptions = map[string]string{
-	"command": "c:", "file": "f:", "set": "v:", "variable": "v:", "field-separator": "F:", "tuples-only": "t", "no-align": "A",
+	"command": "c:", "file": "f:", "set": "v:", "variable": "v:", "field-separator": "F:",
+	"tuples-only": "t", "no-align": "A",
 	"no-psqlrc": "X", "no-password": "w",
 }
 

@@ -21,7 +21,9 @@ import (
 func Exec(args []string, log *logsink.Sink) (int, error) {
 	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
 	c.Mounts, c.ReadOnly = mountPoints()
-	c.Unwritable = slices.DeleteFunc(slices.Clone(c.Mounts), func(m string) bool { return unix.Access(m, unix.W_OK|unix.X_OK) == nil })
+	c.Unwritable = slices.DeleteFunc(slices.Clone(c.Mounts), func(m string) bool {
+		return unix.Access(m, unix.W_OK|unix.X_OK) == nil
+	})
 
 	for _, assignment := range os.Environ() {
 		name, value, _ := strings.Cut(assignment, "=")
@@ -103,7 +105,8 @@ func prepareDataDir(dir string) error {
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("user %d cannot write to the data directory %s. Use a new named volume at %s, "+
-			"change the owner of the directory to %[1]d, or run the container as the directory's owner (--user)", os.Getuid(), dir, PostgresDataDir)
+			"change the owner of the directory to %[1]d, or run the container as the directory's owner (--user)",
+			os.Getuid(), dir, PostgresDataDir)
 	}
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)

@@ -19,7 +19,9 @@ const (
 )
 
 // initdbOptions lists the options of initdb that translateLocale handles. Each takes a value.
-var initdbOptions = []string{"--locale", "--lc-ctype", "--lc-collate", "--encoding", "--locale-provider", "--icu-locale", "--builtin-locale"}
+var initdbOptions = []string{
+	"--locale", "--lc-ctype", "--lc-collate", "--encoding", "--locale-provider", "--icu-locale", "--builtin-locale",
+}
 
 // translateLocale gives a new cluster the locale that initdb chooses in the postgres image. It never fails, because
 // earlier releases started with any value of these variables.
@@ -52,7 +54,8 @@ func (t *translator) translateLocale() {
 		ctype = cmp.Or(locale.Stored(cmp.Or(options["--builtin-locale"], options["--locale"], locale.Unicode)), "C")
 		collate = ctype
 	case "icu":
-		t.note("ignoring the rules of ICU, because seqd sorts strings by code point, and converts case as the locale %s does", locale.Unicode)
+		t.note("ignoring the rules of ICU, because seqd sorts strings by code point, and converts case as the locale %s does",
+			locale.Unicode)
 		if ctype != "" && (locale.Stored(ctype) == "" || locale.Check(ctype) != nil) {
 			ctype = locale.Unicode // ICU covers all of Unicode with any LC_CTYPE.
 		}

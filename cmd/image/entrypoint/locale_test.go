@@ -71,7 +71,8 @@ func TestLocale(t *testing.T) {
 		if name := plan.Env["SEQD_IMAGE_LOCALE"]; name != "" {
 			got += "default " + name
 		}
-		if err != nil || got != c.want || len(plan.Notes) != min(len(c.note), 1) || !strings.Contains(notes, c.note) || strings.Contains(notes, "secret") {
+		if err != nil || got != c.want || len(plan.Notes) != min(len(c.note), 1) ||
+			!strings.Contains(notes, c.note) || strings.Contains(notes, "secret") {
 			t.Errorf("%s | %s:\n got %q (%v) %s\nwant %q %s", c.env, c.initdb, got, err, notes, c.want, c.note)
 		}
 	}

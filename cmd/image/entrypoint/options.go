@@ -82,8 +82,12 @@ func isLongOption(arg string) bool {
 
 // sameMeaning maps server parameters to the variables of the equivalent seqd flags.
 var sameMeaning = map[string]string{
-	"max_connections": "SEQD_MAX_CONNECTIONS", "authentication_timeout": "SEQD_AUTH_TIMEOUT", "data_directory": "SEQD_DATA_DIR",
-	"hba_file": "SEQD_HBA_FILE", "ident_file": "SEQD_IDENT_FILE", "unix_socket_directories": "SEQD_SOCKET_DIR",
+	"max_connections":         "SEQD_MAX_CONNECTIONS",
+	"authentication_timeout":  "SEQD_AUTH_TIMEOUT",
+	"data_directory":          "SEQD_DATA_DIR",
+	"hba_file":                "SEQD_HBA_FILE",
+	"ident_file":              "SEQD_IDENT_FILE",
+	"unix_socket_directories": "SEQD_SOCKET_DIR",
 }
 
 // tlsFiles is like sameMeaning, for the parameters that take effect only with ssl=on.
@@ -169,7 +173,8 @@ func (t *translator) readConfigFile(file string) (list []settings.Parameter, err
 		case m == nil:
 			return nil, fmt.Errorf("syntax error in file %q line %d", file, i+1)
 		case strings.HasPrefix(m[1], "include"):
-			return nil, fmt.Errorf("%s, line %d: %s is not supported; copy the included settings into this file", file, i+1, m[1])
+			return nil, fmt.Errorf("%s, line %d: %s is not supported; copy the included settings into this file",
+				file, i+1, m[1])
 		case m[1] != "":
 			list = append(list, settings.Parameter{Name: parameterName(m[1]), Value: unescape.Replace(m[2]) + m[3]})
 		}

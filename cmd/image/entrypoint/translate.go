@@ -60,7 +60,8 @@ type Plan struct {
 // postgresVariables lists the variables of the postgres image. Other names that start with POSTGRES_ do not count,
 // because Kubernetes sets variables such as POSTGRES_PORT in all pods if a service is named postgres.
 var postgresVariables = []string{
-	"POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE", "POSTGRES_USER", "POSTGRES_USER_FILE", "POSTGRES_DB", "POSTGRES_DB_FILE",
+	"POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE", "POSTGRES_USER", "POSTGRES_USER_FILE",
+	"POSTGRES_DB", "POSTGRES_DB_FILE",
 	"POSTGRES_HOST_AUTH_METHOD", "POSTGRES_INITDB_ARGS", "POSTGRES_INITDB_ARGS_FILE", "POSTGRES_INITDB_WALDIR",
 }
 
@@ -116,7 +117,8 @@ func serves(args []string) bool {
 		args = args[1:]
 	}
 
-	if slices.Contains(args, "--help") || slices.Contains(args, "--version") || (len(args) > 0 && args[len(args)-1] == "-h") {
+	if slices.Contains(args, "--help") || slices.Contains(args, "--version") ||
+		(len(args) > 0 && args[len(args)-1] == "-h") {
 		return false
 	}
 
@@ -141,7 +143,9 @@ func (t *translator) given(flag string) bool {
 
 // hasArgument reports whether an argument sets a seqd flag.
 func (t *translator) hasArgument(flag string) bool {
-	return slices.ContainsFunc(t.Container.Args, func(arg string) bool { return arg == "--"+flag || strings.HasPrefix(arg, "--"+flag+"=") })
+	return slices.ContainsFunc(t.Container.Args, func(arg string) bool {
+		return arg == "--"+flag || strings.HasPrefix(arg, "--"+flag+"=")
+	})
 }
 
 func (t *translator) note(format string, args ...any) {

@@ -43,7 +43,8 @@ var dataName = regexp.MustCompile(`^(data|pgdata|main|docker|\d+)$`)
 // usual reports whether a mount point contains a data directory of the postgres image.
 func (t *translator) usual(m string) bool {
 	pgdata := t.pgdata()
-	return (within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m))) || (pgdata != "" && within(pgdata, m))
+	return (within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m))) ||
+		(pgdata != "" && within(pgdata, m))
 }
 
 // likely reports whether the path of a volume suggests that it is meant for the data.
@@ -147,7 +148,8 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 		for _, v := range volumes {
 			if pointer := path.Join(v, pointerFile); t.exists(pointer) {
 				return fmt.Errorf("an earlier container kept its data outside the volume at %s, and that data is missing, so sequences would return the same values again. "+
-					"Mount that container's data at %s, or follow docs/backup-and-recovery.md#restore-procedure with a new volume. To start without the data, delete %s", v, dir, pointer)
+					"Mount that container's data at %s, or follow docs/backup-and-recovery.md#restore-procedure with a new volume. To start without the data, delete %s",
+					v, dir, pointer)
 			}
 		}
 	}
@@ -170,7 +172,8 @@ func (t *translator) markUnused(volumes []string, dir string) error {
 		}
 		if !t.holdsData(dir) {
 			t.note("warning: the data directory %s is not on the volume at %s. "+
-				"To keep the data there, delete any file %s in it, and pass --data-dir %[2]s to a new container", dir, v, pointerFile)
+				"To keep the data there, delete any file %s in it, and pass --data-dir %[2]s to a new container",
+				dir, v, pointerFile)
 		}
 		if t.likely(v) || hasData || dir == DataDir { // Otherwise, the user has chosen another directory deliberately.
 			t.Pointers = append(t.Pointers, v)
@@ -206,7 +209,8 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 
 	switch {
 	case len(found) > 1:
-		return "", fmt.Errorf("both %s and %s hold seqd's data; pass --data-dir with the directory that was used last", found[0], found[1])
+		return "", fmt.Errorf("both %s and %s hold seqd's data; pass --data-dir with the directory that was used last",
+			found[0], found[1])
 	case len(found) == 1:
 		if wanted != found[0] && (wanted != DataDir || len(volumes) == 0) {
 			t.note("keeping the data in %s, which already holds a cluster; %s is not used", found[0], wanted)

@@ -24,7 +24,8 @@ func TestVolumes(t *testing.T) {
 		{mount: DataDir + "/data", dir: DataDir + "/data"},
 		{mount: home + "/archive " + PostgresDataDir, dir: PostgresDataDir},
 		{env: "PGDATA=/d/e", mount: "/d", dir: "/d/e"},
-		{mount: home + "/certs " + home + "/server.key " + DataDir + "/seqd-tls", files: home + "/server.key", dir: DataDir},
+		{mount: home + "/certs " + home + "/server.key " + DataDir + "/seqd-tls",
+			files: home + "/server.key", dir: DataDir},
 		{args: "--data-dir /d", mount: "/d " + pg18, dir: DataDir}, // The argument overrides the variable.
 		{mount: home + "/16/main " + home + "/archive", dir: home + "/16/main"},
 		{mount: home + "/mine", files: home + "/mine/lost+found/x", dir: home + "/mine"},
@@ -38,14 +39,16 @@ func TestVolumes(t *testing.T) {
 		{mount: home + "/a " + home + "/b", dir: DataDir, pointers: home + "/a " + home + "/b"},
 		{mount: home + "/a " + home + "/b", files: home + "/a/" + pointerFile, fails: "that data is missing"},
 		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, dir: pg18, pointers: PostgresDataDir},
-		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, files: PostgresDataDir + "/" + pointerFile, fails: "that data is missing"},
+		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, files: PostgresDataDir + "/" + pointerFile,
+			fails: "that data is missing"},
 		{env: dropIn + "PGDATA=/d", mount: "/d/data", dir: "/d", pointers: "/d/data"},
 		{args: "--data-dir=/d", mount: pg18, dir: DataDir, pointers: pg18},
 		{args: "postgres -D /d", mount: pg18, dir: "/d", pointers: pg18},
 		{args: "--data-dir=/d", mount: pg18, files: pg18 + id, fails: "is not on the volume"},
 		{env: "PGDATA=/root", args: "--data-dir=/d", mount: "/root", fails: "is not on the volume"},
 		// The user has followed the warning.
-		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b", files: home + "/b/" + pointerFile, fails: "delete " + home + "/b/"},
+		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b",
+			files: home + "/b/" + pointerFile, fails: "delete " + home + "/b/"},
 		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b", dir: DataDir},
 		{env: "SEQD_EPHEMERAL=true", mount: home + "/a " + home + "/b", dir: DataDir},
 		// The data is found after the mount point or PGDATA has changed.

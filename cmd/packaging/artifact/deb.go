@@ -76,14 +76,18 @@ func (p *Package) control() []File {
 	}
 
 	about := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: %s\nInstalled-Size: %d\nDepends: %s\nRecommends: %s\n"+
-		"Section: %s\nPriority: optional\nDescription: %s\n", p.Name, p.packageVersion(), p.Architecture, p.Maintainer, size,
+		"Section: %s\nPriority: optional\nDescription: %s\n",
+		p.Name, p.packageVersion(), p.Architecture, p.Maintainer, size,
 		strings.Join(p.Depends, ", "), strings.Join(p.Recommends, ", "), p.Section, p.Summary)
 	for line := range strings.Lines(p.Description) {
 		about += " " + strings.TrimSpace(line) + "\n"
 	}
 
-	files := []File{{Path: "control", Mode: 0o644, Body: []byte(about)}, {Path: "md5sums", Mode: 0o644, Body: []byte(sums.String())},
-		{Path: "conffiles", Mode: 0o644, Body: []byte(kept.String())}}
+	files := []File{
+		{Path: "control", Mode: 0o644, Body: []byte(about)},
+		{Path: "md5sums", Mode: 0o644, Body: []byte(sums.String())},
+		{Path: "conffiles", Mode: 0o644, Body: []byte(kept.String())},
+	}
 	for name, script := range p.Scripts {
 		files = append(files, File{Path: name, Mode: 0o755, Body: []byte(script)})
 	}

@@ -96,9 +96,15 @@ func WriteImage(w io.Writer, image *Image) error {
 	first := files.add(layerType, layer.Bytes())
 
 	config := files.add(configType, asJSON(map[string]any{
-		"created": image.When.UTC().Format(time.RFC3339), "architecture": image.Architecture, "os": "linux", "config": image.Run,
-		"rootfs":  map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + SHA256(plain.Bytes())}},
-		"history": []any{map[string]any{"created": image.When.UTC().Format(time.RFC3339), "created_by": "seqd's make packages"}},
+		"created":      image.When.UTC().Format(time.RFC3339),
+		"architecture": image.Architecture,
+		"os":           "linux",
+		"config":       image.Run,
+		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + SHA256(plain.Bytes())}},
+		"history": []any{map[string]any{
+			"created":    image.When.UTC().Format(time.RFC3339),
+			"created_by": "seqd's make packages",
+		}},
 	}))
 
 	manifest := files.add(manifestType, asJSON(map[string]any{
@@ -107,7 +113,10 @@ func WriteImage(w io.Writer, image *Image) error {
 
 	name := image.Name + ":" + image.Tag
 	manifest.Platform = map[string]string{"os": "linux", "architecture": image.Architecture}
-	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": image.Tag, "io.containerd.image.name": name}
+	manifest.Annotations = map[string]string{
+		"org.opencontainers.image.ref.name": image.Tag,
+		"io.containerd.image.name":          name,
+	}
 	path := func(d descriptor) string { return "blobs/sha256/" + d.Digest[len("sha256:"):] }
 
 	files = append(files,
@@ -116,7 +125,9 @@ func WriteImage(w io.Writer, image *Image) error {
 			Path: "index.json",
 			Mode: 0o644,
 			Body: asJSON(map[string]any{
-				"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []any{manifest},
+				"schemaVersion": 2,
+				"mediaType":     "application/vnd.oci.image.index.v1+json",
+				"manifests":     []any{manifest},
 			}),
 		},
 		File{

@@ -27,7 +27,9 @@ func checkFindsStoredIDs(j *job) {
 		_ = seqdserver.Cmd(j.Context(), "advance", file, "--check", "--prometheus-file", metrics).Run() // The alerts show the result.
 	}
 
-	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, metrics) }))
+	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, metrics)
+	}))
 	j.Cleanup(exporter.Close)
 
 	check("SELECT 9")

@@ -15,7 +15,10 @@ func archiveFails(j *job) {
 	superuser.Exec("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 	must.OK(j, seqdserver.ForTest(j, seqdserver.Options{DataDir: dir}).Stop())
 	s := j.serveCopy(dir, "--archive", "postgres://guest@"+pg.Addr()+"/postgres")
-	j.fires(alert{"SeqdArchiveDetached", "is not attached to its archive"}, alert{"SeqdArchiveProblem", "has a problem with the archive"})
+	j.fires(alert{"SeqdArchiveDetached", "is not attached to its archive"}, alert{
+		"SeqdArchiveProblem",
+		"has a problem with the archive",
+	})
 	superuser.Exec("GRANT CREATE ON SCHEMA public TO guest")
 	sqltest.Connect(j, s.DSN()).Exec("CREATE SEQUENCE s")
 	j.repeat(s.DSN(), "SELECT nextval('s')")

@@ -25,7 +25,8 @@ func feedFindsOverlap(j *job) {
 
 	seqdserver.RunForTest(j, append(args, "--once")...)
 	start := func() (stop func()) {
-		feeder, err := proc.Start(seqdserver.Cmd(context.Background(), append(args, "--metrics", address)...), syscall.SIGKILL, nil)
+		feeder, err := proc.Start(seqdserver.Cmd(context.Background(), append(args, "--metrics", address)...),
+			syscall.SIGKILL, nil)
 		must.OK(j, err)
 		stop = func() { _ = feeder.Stop(syscall.SIGKILL, waitTimeout) }
 		j.Cleanup(stop)

@@ -11,7 +11,8 @@ import (
 // takes describes how to complete a flag's value: from a list of words, as a file, or as a directory. If all
 // results are zero, the value cannot be completed.
 func takes(f config.Flag) (words string, file, dir bool) {
-	return strings.Join(f.Values, " "), f.Placeholder == "FILE", f.Placeholder == "DIR" || strings.HasPrefix(f.Placeholder, "DIR,")
+	return strings.Join(f.Values, " "), f.Placeholder == "FILE", f.Placeholder == "DIR" ||
+		strings.HasPrefix(f.Placeholder, "DIR,")
 }
 
 // Bash returns the bash completion script for commands, flags and flag values.

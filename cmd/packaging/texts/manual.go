@@ -84,8 +84,8 @@ type page struct{ strings.Builder }
 
 func begin(name string, e Edition, what string) *page {
 	p := &page{}
-	fmt.Fprintf(p, ".TH %s 1 %q %q\n.SH NAME\n%s \\- %s\n.SH SYNOPSIS\n", strings.ToUpper(name), e.Date, "seqd "+e.Version,
-		roff(name), roff(brief(what)))
+	fmt.Fprintf(p, ".TH %s 1 %q %q\n.SH NAME\n%s \\- %s\n.SH SYNOPSIS\n",
+		strings.ToUpper(name), e.Date, "seqd "+e.Version, roff(name), roff(brief(what)))
 	return p
 }
 

@@ -98,8 +98,9 @@ func referenceSection(b *strings.Builder, c config.Command) {
 
 // code matches the parts of a help text that are typed literally: flags, environment variables, seqd
 // commands, label words, paths and wildcard addresses.
-var code = regexp.MustCompile(`--[a-z][a-z-]*(=\w+)?|(SEQD|seqd)_\w+|seqd (cluster status|doctor|feed)\b|audit=blocks|` +
-	`\B[~.]?/[\w./-]*\w|[\w.]*\*\w*|pg=[^"]*`)
+var code = regexp.MustCompile(
+	`--[a-z][a-z-]*(=\w+)?|(SEQD|seqd)_\w+|seqd (cluster status|doctor|feed)\b|audit=blocks|` +
+		`\B[~.]?/[\w./-]*\w|[\w.]*\*\w*|pg=[^"]*`)
 
 // markdown converts a help text to Markdown.
 func markdown(text string) string {

@@ -24,7 +24,11 @@ func useService(t *testing.T, settings string) {
 
 // create makes the bundles for the machines, and returns the path of the first one.
 func create(t *testing.T, dir string, days int, machines ...string) string {
-	must.OK(t, Create(&config.Cert{Dir: dir, Days: days, BundleFlags: config.BundleFlags{Bundle: machines}}, io.Discard))
+	must.OK(t, Create(&config.Cert{
+		Dir:         dir,
+		Days:        days,
+		BundleFlags: config.BundleFlags{Bundle: machines},
+	}, io.Discard))
 	first, _, _ := strings.Cut(machines[0], ",")
 	return filepath.Join(dir, certs.FileName(first)+".tar")
 }
@@ -44,7 +48,8 @@ func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	var warnings strings.Builder
 	must.OK(t, Install(create(t, dir, 1, "2001:db8::1", "2001:db8::2"), io.Discard, &warnings))
 
-	if content(config.ServiceFile) != settings || content(installed(certs.RulesFile)) != "edited" || content(installed(certs.ServerKey)) == key {
+	if content(config.ServiceFile) != settings || content(installed(certs.RulesFile)) != "edited" ||
+		content(installed(certs.ServerKey)) == key {
 		t.Errorf("a renewal must replace only the certificates:\n%s", content(config.ServiceFile))
 	}
 
@@ -91,7 +96,9 @@ func TestSyncsOfInstall(t *testing.T) {
 	bundle := create(t, t.TempDir(), 1, "192.0.2.1", "192.0.2.2")
 	install := func(fail int) (string, error) {
 		useService(t, "")
-		return synctrace.Run(t, filepath.Dir(config.ServiceFile), fail, func() error { return Install(bundle, io.Discard, io.Discard) })
+		return synctrace.Run(t, filepath.Dir(config.ServiceFile), fail, func() error {
+			return Install(bundle, io.Discard, io.Discard)
+		})
 	}
 
 	trace, err := install(0)

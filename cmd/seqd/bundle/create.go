@@ -107,7 +107,12 @@ func (b builder) write(hosts []string) (string, error) {
 		return "", err
 	}
 
-	members := []member{{certs.CACert, ca}, {certs.RulesFile, rules}, {certs.ServerKey, server.KeyPEM}, {certs.ServerCert, server.CertPEM}}
+	members := []member{
+		{certs.CACert, ca},
+		{certs.RulesFile, rules},
+		{certs.ServerKey, server.KeyPEM},
+		{certs.ServerCert, server.CertPEM},
+	}
 	settings := fmt.Sprintf("listen: 0.0.0.0:5433\nhba-file: %s\ntls-cert: %s\ntls-key: %s\n",
 		installed(certs.RulesFile), installed(certs.ServerCert), installed(certs.ServerKey))
 	if b.nodes != nil {
@@ -120,7 +125,8 @@ func (b builder) write(hosts []string) (string, error) {
 	}
 
 	if strings.Contains(strings.Join(b.join, ""), "[") { // A machine has an IPv6 address.
-		settings = strings.NewReplacer("0.0.0.0:5433", `"[::]:5433"`, "0.0.0.0:"+clusterPort, `"[::]:`+clusterPort+`"`).Replace(settings)
+		settings = strings.NewReplacer("0.0.0.0:5433", `"[::]:5433"`, "0.0.0.0:"+clusterPort, `"[::]:`+clusterPort+`"`).
+			Replace(settings)
 	}
 
 	archive, err := pack(append(members, member{settingsFile, []byte(settings)}))
@@ -129,7 +135,8 @@ func (b builder) write(hosts []string) (string, error) {
 	}
 
 	file := b.clients.Path(certs.FileName(hosts[0]) + ".tar")
-	return fmt.Sprintf("  %s  for %s, valid until %s\n", file, strings.Join(hosts, ", "), server.Cert.NotAfter.Format(time.DateOnly)),
+	return fmt.Sprintf("  %s  for %s, valid until %s\n",
+			file, strings.Join(hosts, ", "), server.Cert.NotAfter.Format(time.DateOnly)),
 		certs.Replace(file, archive, 0o600)
 }
 
@@ -148,7 +155,8 @@ func (b builder) forCluster(hosts []string) ([]member, string, error) {
 	name := path.Join(certs.NodesDir, certs.FileName(hosts[0]))
 	caName := path.Join(certs.NodesDir, certs.CACert)
 	if name+".pem" == caName {
-		return nil, "", fmt.Errorf("machine %q: the file name %s is reserved for the CA; list a different host name or an IP address first", hosts[0], caName)
+		return nil, "", fmt.Errorf("machine %q: the file name %s is reserved for the CA; list a different host name or an IP address first",
+			hosts[0], caName)
 	}
 
 	var join []string
@@ -157,8 +165,8 @@ func (b builder) forCluster(hosts []string) ([]member, string, error) {
 	}
 
 	settings := fmt.Sprintf("cluster-listen: 0.0.0.0:%s\ncluster-advertise: %s\ncluster-cert: %s\ncluster-key: %s\ncluster-ca: %s\njoin: [%s]\nbootstrap-expect: %d\n",
-		clusterPort, quoteIPv6(net.JoinHostPort(hosts[0], clusterPort)), installed(name+".pem"), installed(name+".key"), installed(caName),
-		strings.Join(join, ", "), len(join))
+		clusterPort, quoteIPv6(net.JoinHostPort(hosts[0], clusterPort)), installed(name+".pem"),
+		installed(name+".key"), installed(caName), strings.Join(join, ", "), len(join))
 
 	return []member{{caName, ca}, {name + ".key", node.KeyPEM}, {name + ".pem", node.CertPEM}}, settings, nil
 }
@@ -178,7 +186,12 @@ func pack(members []member) ([]byte, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for _, m := range members {
-		err := w.WriteHeader(&tar.Header{Name: m.name, Mode: int64(m.mode()), Size: int64(len(m.content)), ModTime: time.Now().Truncate(time.Second)})
+		err := w.WriteHeader(&tar.Header{
+			Name:    m.name,
+			Mode:    int64(m.mode()),
+			Size:    int64(len(m.content)),
+			ModTime: time.Now().Truncate(time.Second),
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -143,7 +143,8 @@ func (b *contents) unpack(archive *tar.Reader) error {
 		if err != nil {
 			return err
 		}
-		if header.Typeflag != tar.TypeReg || header.Size > maxSize || !memberName.MatchString(header.Name) || b.content(header.Name) != nil {
+		if header.Typeflag != tar.TypeReg || header.Size > maxSize || !memberName.MatchString(header.Name) ||
+			b.content(header.Name) != nil {
 			return fmt.Errorf("unexpected member %q", header.Name)
 		}
 
@@ -194,12 +195,14 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 	if err != nil {
 		return "", nil, fmt.Errorf("cannot read the settings in the bundle: %w", err)
 	}
-	if own, _, err := net.SplitHostPort(have["cluster-advertise"]); err == nil && b.leaves[certs.ServerCert].VerifyHostname(own) != nil {
+	if own, _, err := net.SplitHostPort(have["cluster-advertise"]); err == nil &&
+		b.leaves[certs.ServerCert].VerifyHostname(own) != nil {
 		return "", nil, fmt.Errorf("the bundle is for %s, but this machine is %s (cluster-advertise in %s); install this machine's own bundle",
 			b.leaves[certs.ServerCert].Subject.CommonName, own, config.ServiceFile)
 	}
 	if have["cluster-cert"] != "" && want["cluster-cert"] == "" {
-		warnings = append(warnings, "the bundle has no node certificate, so "+have["cluster-cert"]+" was not renewed; to renew it, run seqd cert once with a --bundle flag for every machine of the cluster")
+		warnings = append(warnings, "the bundle has no node certificate, so "+have["cluster-cert"]+
+			" was not renewed; to renew it, run seqd cert once with a --bundle flag for every machine of the cluster")
 	}
 
 	for line := range strings.Lines(b.settings) {
@@ -208,12 +211,14 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 		case !set:
 			added += line
 		case value != want[name]:
-			warnings = append(warnings, fmt.Sprintf("kept %q in %s, although the bundle has %q", name+": "+value, config.ServiceFile, strings.TrimSpace(line)))
+			warnings = append(warnings, fmt.Sprintf("kept %q in %s, although the bundle has %q",
+				name+": "+value, config.ServiceFile, strings.TrimSpace(line)))
 		}
 	}
 
 	if err := validate(string(text) + "\n\n" + added); err != nil {
-		return "", nil, fmt.Errorf("the service would not start with the bundle's settings: %w\nThe settings to add are:\n%s", err, strings.TrimSpace(added))
+		return "", nil, fmt.Errorf("the service would not start with the bundle's settings: %w\nThe settings to add are:\n%s",
+			err, strings.TrimSpace(added))
 	}
 
 	return added, warnings, nil
@@ -247,7 +252,8 @@ func (b *contents) lostNames() (warnings []string) {
 
 	for _, host := range certs.Hosts(old) {
 		if !slices.Contains(certs.Hosts(b.leaves[certs.ServerCert]), host) {
-			warnings = append(warnings, fmt.Sprintf("the new server certificate is not valid for %q; if clients use that name, create the bundle again with the name added, as in --bundle HOST,NAME", host))
+			warnings = append(warnings,
+				fmt.Sprintf("the new server certificate is not valid for %q; if clients use that name, create the bundle again with the name added, as in --bundle HOST,NAME", host))
 		}
 	}
 
@@ -268,7 +274,8 @@ func (b *contents) writeFiles() error {
 		}
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
 			return fmt.Errorf("the bundle was not signed by the CA in %[1]s, so nothing was changed. Create the bundle again with --dir set to "+
-				"the directory that has that CA's key. To switch to the CA that signed this bundle instead, delete %[1]s on every machine", installed(ca))
+				"the directory that has that CA's key. To switch to the CA that signed this bundle instead, delete %[1]s on every machine",
+				installed(ca))
 		}
 	}
 

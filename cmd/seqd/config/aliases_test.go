@@ -22,7 +22,11 @@ func TestRightsIsAnAliasOfPrintGrants(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			roles := map[string]string{"doctor": cli.Doctor.PrintGrants, "feed": cli.Feed.PrintGrants, "return": cli.Return.PrintGrants}
+			roles := map[string]string{
+				"doctor": cli.Doctor.PrintGrants,
+				"feed":   cli.Feed.PrintGrants,
+				"return": cli.Return.PrintGrants,
+			}
 			if got := roles[command[0]]; got != want {
 				t.Errorf("%s %v: role %q, want %q", command[0], args, got, want)
 			}

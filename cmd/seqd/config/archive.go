@@ -30,7 +30,8 @@ func (f *ArchiveFlags) validate() error {
 	switch {
 	case !clusterID.MatchString(f.ArchiveRestore): // The value may be a misplaced URL, so do not quote it.
 		return errors.New("--archive-restore: expected the cluster ID that an empty node with --archive logs")
-	case !clusterID.MatchString(f.ArchiveComplete) || slices.Contains([]string{"true", "yes", "on", "1"}, f.ArchiveComplete):
+	case !clusterID.MatchString(f.ArchiveComplete) ||
+		slices.Contains([]string{"true", "yes", "on", "1"}, f.ArchiveComplete):
 		return errors.New("--archive-complete: expected the cluster ID of --archive-restore")
 	case f.ArchiveRestore == "" && f.ArchiveComplete != "":
 		return errors.New("--archive-complete: requires --archive-restore")
@@ -66,7 +67,8 @@ func (r *Restore) validate() error {
 
 // exposedPassword returns a warning if other OS users can read a password in the server's --archive.
 func exposedPassword(ctx *kong.Context, cli *CLI, f *file) []Warning {
-	const message, remedy = "other users may be able to read the archive's password", "; move the password to a file, and name it with passfile= in the URL"
+	const message, remedy = "other users may be able to read the archive's password",
+		"; move the password to a file, and name it with passfile= in the URL"
 	if !connstring.HasPassword(cli.Serve.Archive) {
 		return nil
 	}

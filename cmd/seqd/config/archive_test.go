@@ -36,7 +36,8 @@ func TestArchiveSettings(t *testing.T) {
 		{"SEQD_ARCHIVE_MARGIN=5", "--archive u", "serve u|5|"},
 		{"SEQD_ARCHIVE_MARGIN=", "", "serve ||"},
 		{"archive: ''\narchive-margin: ''\narchive-restore:", "", "serve ||"},
-		{"archive: u\narchive-margin: 5\narchive-restore: a", "--archive= --archive-margin= --archive-restore=", "serve ||"},
+		{"archive: u\narchive-margin: 5\narchive-restore: a",
+			"--archive= --archive-margin= --archive-restore=", "serve ||"},
 		{"SEQD_ARCHIVE_MARGIN=5", "--archive-margin=", "serve ||"},
 		{"", "--archive-margin 0", "--archive-margin: requires --archive"},
 		{"archive-restore: a", "", "line 1: --archive-restore: requires --archive"},
@@ -59,7 +60,8 @@ func TestArchiveSettings(t *testing.T) {
 			case cli.Serve.ArchiveMargin == nil:
 				got = fmt.Sprintf("serve %s||%s", cli.Serve.Archive, cli.Serve.ArchiveRestore)
 			default:
-				got = fmt.Sprintf("serve %s|%d|%s", cli.Serve.Archive, *cli.Serve.ArchiveMargin, cli.Serve.ArchiveRestore)
+				got = fmt.Sprintf("serve %s|%d|%s",
+					cli.Serve.Archive, *cli.Serve.ArchiveMargin, cli.Serve.ArchiveRestore)
 			}
 
 			if !strings.HasSuffix(got, c.want) {
@@ -70,17 +72,26 @@ func TestArchiveSettings(t *testing.T) {
 }
 
 func TestMisplacedURLIsHidden(t *testing.T) {
-	for _, url := range []string{secretURL, "postgresql://a@b:x@/hunter2@127.0.0.1", "postgres://127.0.0.1:1/d?password=x@hunter2"} {
+	for _, url := range []string{
+		secretURL,
+		"postgresql://a@b:x@/hunter2@127.0.0.1",
+		"postgres://127.0.0.1:1/d?password=x@hunter2",
+	} {
 		for _, c := range [][2]string{
-			{"", "URL"}, {"", "--archive= URL"}, {"", "--archive-margin URL"}, {"", "--archive u --archive-restore URL"}, {"", "--archiv=URL"},
-			{"", "--archive:URL"}, {"", "--archive port=1 password=hunter2"}, {"", "backup URL"}, {"", "restore URL"}, {"", "backup f URL"},
-			{"", "cluster detach URL"}, {"SEQD_ARCHIVE_MARGIN=URL", ""}, {"archive URL", ""}, {"archive=URL", ""}, {"archive: [URL]", ""},
+			{"", "URL"}, {"", "--archive= URL"}, {"", "--archive-margin URL"},
+			{"", "--archive u --archive-restore URL"}, {"", "--archiv=URL"},
+			{"", "--archive:URL"}, {"", "--archive port=1 password=hunter2"}, {"", "backup URL"},
+			{"", "restore URL"}, {"", "backup f URL"},
+			{"", "cluster detach URL"}, {"SEQD_ARCHIVE_MARGIN=URL", ""}, {"archive URL", ""},
+			{"archive=URL", ""}, {"archive: [URL]", ""},
 			{"archive: 'URL", ""}, {"URL: archive", ""}, {"archive: URL\narchive: URL", ""},
 		} {
 			t.Run("", func(t *testing.T) {
-				args := withSetting(t, strings.ReplaceAll(c[0], "URL", url), strings.ReplaceAll(c[1], "URL", url), 0o600)
+				args := withSetting(t, strings.ReplaceAll(c[0], "URL", url),
+					strings.ReplaceAll(c[1], "URL", url), 0o600)
 				_, _, err := parse(t, args...)
-				if err == nil || strings.Contains(HidePasswords(cmp.Or(UnknownCommand(args), err).Error(), args), "hunter2") {
+				if err == nil ||
+					strings.Contains(HidePasswords(cmp.Or(UnknownCommand(args), err).Error(), args), "hunter2") {
 					t.Errorf("%q: got %v, want an error without the password", c, err)
 				}
 			})
@@ -115,8 +126,14 @@ func TestExposedArchivePassword(t *testing.T) {
 
 func TestValuesThatResemblePasswords(t *testing.T) {
 	for _, line := range []string{
-		"sync --from a --to b --map public.password=app.secret", "doctor password shop", "doctor host=a password=b", "doctor password=a dbname=b",
-		"bench a=postgres://u:p@127.0.0.1 own", "--data-dir db-password=1", "--set app.password=1", "--set app.url=postgres://u:p@127.0.0.1",
+		"sync --from a --to b --map public.password=app.secret",
+		"doctor password shop",
+		"doctor host=a password=b",
+		"doctor password=a dbname=b",
+		"bench a=postgres://u:p@127.0.0.1 own",
+		"--data-dir db-password=1",
+		"--set app.password=1",
+		"--set app.url=postgres://u:p@127.0.0.1",
 	} {
 		if _, _, err := parse(t, strings.Fields(line)...); err != nil {
 			t.Errorf("%s: %v", line, err)

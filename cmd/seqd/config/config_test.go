@@ -29,7 +29,8 @@ func TestDefaults(t *testing.T) {
 
 func TestPrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "seqd.yaml")
-	if err := os.WriteFile(path, []byte("listen: 127.0.0.1:1\ndata-dir: /file\nmax-connections: 7\n"), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte("listen: 127.0.0.1:1\ndata-dir: /file\nmax-connections: 7\n"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 
@@ -127,7 +128,10 @@ func TestSeveralAddresses(t *testing.T) {
 	}
 
 	check("flags", "--listen", "127.0.0.1:1", "--listen", "[::1]:2,localhost:3")
-	for _, text := range []string{`listen: ["127.0.0.1:1", "[::1]:2", localhost:3]`, `listen: 127.0.0.1:1, [::1]:2, localhost:3`} {
+	for _, text := range []string{
+		`listen: ["127.0.0.1:1", "[::1]:2", localhost:3]`,
+		`listen: 127.0.0.1:1, [::1]:2, localhost:3`,
+	} {
 		path := filepath.Join(t.TempDir(), "seqd.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -83,7 +83,13 @@ func describeFlags(flags []*kong.Flag) (list []Flag) {
 			continue
 		}
 
-		f := Flag{Name: flag.Name, Help: flag.Help, Default: flag.Default, Variable: ownVariable(flag), Rare: flag.Tag.Has("rare")}
+		f := Flag{
+			Name:     flag.Name,
+			Help:     flag.Help,
+			Default:  flag.Default,
+			Variable: ownVariable(flag),
+			Rare:     flag.Tag.Has("rare"),
+		}
 		if flag.Group != nil {
 			f.Group = flag.Group.Title
 		}

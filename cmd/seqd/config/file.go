@@ -49,7 +49,8 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 	for _, s := range settings {
 		name := flagName(s.Key.Value)
 		if before, twice := f.values[name]; twice {
-			return nil, fmt.Errorf("%s, line %d: %s was already set on line %d", f.name, s.Key.Line, s.Key.Value, before.Line)
+			return nil, fmt.Errorf("%s, line %d: %s was already set on line %d",
+				f.name, s.Key.Line, s.Key.Value, before.Line)
 		}
 
 		value := *s.Value
@@ -63,7 +64,8 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 // decode parses a configuration file and returns its top-level entries.
 func decode(text []byte) ([]yamlfile.Pair, error) {
 	if section := iniSection.FindIndex(text); section != nil && !json.Valid(text) {
-		return nil, fmt.Errorf("line %d: TOML and INI files are not supported; %s", 1+bytes.Count(text[:section[0]], []byte("\n")), expectedLines)
+		return nil, fmt.Errorf("line %d: TOML and INI files are not supported; %s",
+			1+bytes.Count(text[:section[0]], []byte("\n")), expectedLines)
 	}
 
 	root, err := yamlfile.Parse(text, mistakes...)
@@ -85,7 +87,8 @@ var iniSection = regexp.MustCompile(`(?m)^\[[\w. -]+\][ \t\r]*$`)
 // mistakes lists the common mistakes in a line of a configuration file.
 var mistakes = []yamlfile.Mistake{
 	{Line: regexp.MustCompile(`^[\w-]+ *=`), Advice: expectedLines},
-	{Line: regexp.MustCompile(`^ +[\w-]+: `), Advice: "the line is indented; start every key at the beginning of its line"},
+	{Line: regexp.MustCompile(`^ +[\w-]+: `),
+		Advice: "the line is indented; start every key at the beginning of its line"},
 	{
 		Line:   regexp.MustCompile("^[\\w-]+: +([*\\[{@%`&!|>]|.*:( |$))"),
 		Advice: `the value contains a character that is special in YAML; put the value in quotes, as in listen: "[::]:5433"`,

@@ -55,7 +55,9 @@ func TestHelpListsEveryCommandAndFlag(t *testing.T) {
 
 func TestServerHelpIsAbridged(t *testing.T) {
 	text := helpOf(t, "serve")
-	for want, shown := range map[string]bool{"\nCluster:\n": true, "--listen=": true, "--all": true, "--io-uring": false} {
+	for want, shown := range map[string]bool{
+		"\nCluster:\n": true, "--listen=": true, "--all": true, "--io-uring": false,
+	} {
 		if strings.Contains(text, want) != shown {
 			t.Errorf("%q is shown: %t", want, !shown)
 		}

@@ -84,7 +84,8 @@ func (f *InitFlags) readPassword() error {
 
 	password := strings.TrimRight(string(textfile.Decode(content)), "\r\n")
 	if password == "" || len(content) > maxPassword || strings.ContainsAny(password, "\x00\n") {
-		return fmt.Errorf("--password-file %s: the file must contain the password as a single line of 1 to %d bytes", f.PasswordFile, maxPassword)
+		return fmt.Errorf("--password-file %s: the file must contain the password as a single line of 1 to %d bytes",
+			f.PasswordFile, maxPassword)
 	}
 
 	f.Password = password

@@ -19,11 +19,14 @@ func (f *MemoryFlags) validate() error {
 	case f.StatementMemory < minMemory:
 		return fmt.Errorf("--statement-memory %s: must be at least %s", f.StatementMemory, Bytes(minMemory))
 	case f.QueryMemory != 0 && f.QueryMemory < minMemory:
-		return fmt.Errorf("--query-memory %s: must be at least %s, or 0 to use one quarter of the available memory", f.QueryMemory, Bytes(minMemory))
+		return fmt.Errorf("--query-memory %s: must be at least %s, or 0 to use one quarter of the available memory",
+			f.QueryMemory, Bytes(minMemory))
 	case f.KeyMemory != 0 && f.KeyMemory < minMemory:
-		return fmt.Errorf("--key-memory %s: must be at least %s, or 0 to use a share of the available memory", f.KeyMemory, Bytes(minMemory))
+		return fmt.Errorf("--key-memory %s: must be at least %s, or 0 to use a share of the available memory",
+			f.KeyMemory, Bytes(minMemory))
 	case f.CatalogMemory != 0 && f.CatalogMemory < minMemory:
-		return fmt.Errorf("--catalog-memory %s: must be at least %s, or 0 to use a share of the available memory", f.CatalogMemory, Bytes(minMemory))
+		return fmt.Errorf("--catalog-memory %s: must be at least %s, or 0 to use a share of the available memory",
+			f.CatalogMemory, Bytes(minMemory))
 	}
 
 	return nil

@@ -45,7 +45,8 @@ func deriveNode(ctx *kong.Context, f *file) {
 
 	coversDefault := port == portOf(n.Node) && (everyAddress(host) || host == "127.0.0.1" || host == "localhost")
 	if !health && !coversDefault && loopbackMayBeInUse(portOf(n.Node)) {
-		d.note("connecting to %s; to connect to the node that the %s describes, pass --node %s", n.Node, f.name, s.localAddress())
+		d.note("connecting to %s; to connect to the node that the %s describes, pass --node %s",
+			n.Node, f.name, s.localAddress())
 		return
 	}
 

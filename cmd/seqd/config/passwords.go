@@ -65,13 +65,17 @@ func rejectMisplacedPasswords(ctx *kong.Context, cli *CLI) error {
 		switch {
 		case v.Flag != nil && (v.Flag.PlaceHolder == "DSN" || v.Name == "archive" || v.Name == "set"):
 		case v.Flag == nil && v.Name == "command": // The arguments of seqd run belong to another program.
-		case v.Flag != nil && strings.Contains(v.Flag.PlaceHolder, "=") && !strings.Contains(strings.Join(texts, ","), "://"): // A pair of names.
+		case v.Flag != nil && strings.Contains(v.Flag.PlaceHolder, "=") &&
+			!strings.Contains(strings.Join(texts, ","), "://"):
+			// A pair of names.
 		case v.Flag == nil && (v.Name == "database" || (v.Name == "target" && !cli.Bench.Show && !cli.Bench.Compare)):
 			if splitPassword.MatchString(strings.Join(texts, "\x00") + "\x00") {
-				return fmt.Errorf("%s: a password is split into several arguments; put the whole connection string in quotes", v.ShortSummary())
+				return fmt.Errorf("%s: a password is split into several arguments; put the whole connection string in quotes",
+					v.ShortSummary())
 			}
 		case connstring.HasPassword(strings.Join(texts, ",")):
-			return fmt.Errorf("%s: does not take a connection string (the value is not shown, because it contains a password)", v.ShortSummary())
+			return fmt.Errorf("%s: does not take a connection string (the value is not shown, because it contains a password)",
+				v.ShortSummary())
 		}
 	}
 

@@ -47,7 +47,8 @@ func expand(path string) (expanded string, err error) {
 	expanded = pathVariable.ReplaceAllStringFunc(expandHome(path), func(match string) string {
 		return os.Expand(match, func(name string) string {
 			if !variableSet(name) {
-				err = fmt.Errorf("%q refers to the environment variable %s, which is not set; write the path in full", path, name)
+				err = fmt.Errorf("%q refers to the environment variable %s, which is not set; write the path in full",
+					path, name)
 			}
 			return os.Getenv(name)
 		})

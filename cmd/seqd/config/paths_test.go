@@ -37,7 +37,8 @@ func TestPathsExpandHome(t *testing.T) {
 	}
 
 	s := cli.Serve
-	if s.DataDir != "/somewhere/d" || !slices.Equal(s.SocketDir, []string{"/somewhere/s", "/run/s"}) || s.HBAFile != "/somewhere/h" {
+	if s.DataDir != "/somewhere/d" || !slices.Equal(s.SocketDir, []string{"/somewhere/s", "/run/s"}) ||
+		s.HBAFile != "/somewhere/h" {
 		t.Errorf("%q %q %q", s.DataDir, s.SocketDir, s.HBAFile)
 	}
 	if cli, _, err = parse(t, "cert", "--dir=~/c"); err != nil || cli.Cert.Dir != "/somewhere/c" {

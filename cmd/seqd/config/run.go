@@ -22,7 +22,8 @@ func (f *TestFlags) MovesIDs() bool { return idrange.Mode(f.IDs).Enabled() }
 
 func (f *TestFlags) validate() error {
 	if f.PostgreSQLVersion < 15 || f.PostgreSQLVersion > 9999 {
-		return fmt.Errorf("--postgresql-version %d: must be a major version from 15 on, such as 17", f.PostgreSQLVersion)
+		return fmt.Errorf("--postgresql-version %d: must be a major version from 15 on, such as 17",
+			f.PostgreSQLVersion)
 	}
 	return nil
 }

@@ -64,8 +64,12 @@ func (d serviceDefaults) note(format string, args ...any) {
 
 // given reports whether the command line or the environment sets any of the named flags.
 func (d serviceDefaults) given(names ...string) bool {
-	return slices.ContainsFunc(d.ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && slices.Contains(names, p.Flag.Name) }) ||
-		slices.ContainsFunc(d.ctx.Flags(), func(f *kong.Flag) bool { return slices.Contains(names, f.Name) && environmentSet(f) })
+	return slices.ContainsFunc(d.ctx.Path, func(p *kong.Path) bool {
+		return p.Flag != nil && slices.Contains(names, p.Flag.Name)
+	}) ||
+		slices.ContainsFunc(d.ctx.Flags(), func(f *kong.Flag) bool {
+			return slices.Contains(names, f.Name) && environmentSet(f)
+		})
 }
 
 func (d serviceDefaults) certificatesGiven() bool {
@@ -111,7 +115,8 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 
 	if s, err := readService(); !errors.Is(err, fs.ErrNotExist) && loopback(host) && privateServer(port, s) {
 		if !nodeGiven {
-			d.note("ignoring %s, because the server at %s is your own process and not the packaged seqd service", ServiceFile, n.Node)
+			d.note("ignoring %s, because the server at %s is your own process and not the packaged seqd service",
+				ServiceFile, n.Node)
 		}
 		return nil
 	}
@@ -185,7 +190,8 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 			r.DataDir = s.DataDir
 			d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
 		} else {
-			d.note("restoring to %s and not to the service's data directory %s, which is not empty", r.DataDir, s.DataDir)
+			d.note("restoring to %s and not to the service's data directory %s, which is not empty",
+				r.DataDir, s.DataDir)
 		}
 	}
 
@@ -219,9 +225,11 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 		case err != nil:
 			return err
 		case !administersService():
-			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, use sudo", c.Recover.DataDir)
+			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, use sudo",
+				c.Recover.DataDir)
 		case c.Recover.Confirmed():
-			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, pass --data-dir %s", c.Recover.DataDir, s.DataDir)
+			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, pass --data-dir %s",
+				c.Recover.DataDir, s.DataDir)
 		}
 
 		c.Recover.DataDir = s.DataDir
@@ -242,7 +250,8 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 // forCert selects the service's certificate directory for a renewal or for client certificates. A command that
 // names hosts creates certificates for some other server, and must not replace those of the service.
 func (d serviceDefaults) forCert(c *Cert) {
-	if d.given("dir") || exists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
+	if d.given("dir") || exists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 ||
+		c.Install != "" || !administersService() {
 		return
 	}
 
@@ -254,7 +263,8 @@ func (d serviceDefaults) forCert(c *Cert) {
 	switch dir := filepath.Dir(s.TLSCert); {
 	case !exists(filepath.Join(dir, certs.CACert)):
 	case len(c.Hosts) > 0:
-		d.note("writing the certificates to %s; to replace the service's certificate instead, pass --dir %s", c.Dir, dir)
+		d.note("writing the certificates to %s; to replace the service's certificate instead, pass --dir %s",
+			c.Dir, dir)
 	default:
 		c.Dir = dir
 		d.note("using the certificate directory %s from %s", dir, ServiceFile)

@@ -98,12 +98,19 @@ func serverOf(set map[string]string) (*Serve, error) {
 		return filepath.Join(serviceWorkingDir, text)
 	}
 
-	s := &Serve{Listen: strings.Split(cmp.Or(set["listen"], "127.0.0.1:5433"), ","), DataDir: path(cmp.Or(set["data-dir"], "seqd-data"))}
+	s := &Serve{
+		Listen:  strings.Split(cmp.Or(set["listen"], "127.0.0.1:5433"), ","),
+		DataDir: path(cmp.Or(set["data-dir"], "seqd-data")),
+	}
 	s.TLSCert = path(set["tls-cert"])
 	s.NodeID = set["node-id"]
 	s.ClusterListen = set["cluster-listen"]
 	s.ClusterAdvertise = set["cluster-advertise"]
-	s.Certificates = Certificates{ClusterCert: path(set["cluster-cert"]), ClusterKey: path(set["cluster-key"]), ClusterCA: path(set["cluster-ca"])}
+	s.Certificates = Certificates{
+		ClusterCert: path(set["cluster-cert"]),
+		ClusterKey:  path(set["cluster-key"]),
+		ClusterCA:   path(set["cluster-ca"]),
+	}
 
 	if word, ok := keyword("cluster-listen", s.ClusterListen); ok {
 		s.ClusterListen = word
@@ -116,7 +123,8 @@ func serverOf(set map[string]string) (*Serve, error) {
 // cannot see. Restoring to the unexpanded path would replace the service's data, because the server prefers that
 // path if it exists.
 func checkServiceDataDir(s *Serve) error {
-	if exists(s.DataDir) || (!pathVariable.MatchString(s.DataDir) && !strings.HasPrefix(s.DataDir, serviceWorkingDir+"/~")) {
+	if exists(s.DataDir) ||
+		(!pathVariable.MatchString(s.DataDir) && !strings.HasPrefix(s.DataDir, serviceWorkingDir+"/~")) {
 		return nil
 	}
 	return fmt.Errorf("data-dir in %s contains ~ or a variable, so the service's data directory is unknown; pass --data-dir", ServiceFile)

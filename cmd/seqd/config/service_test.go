@@ -54,12 +54,15 @@ func TestServiceAddressAndCertificates(t *testing.T) {
 		{settings: "listen: [127.0.0.1:6433, 127.0.0.1:9]\nmisspelled: 1", node: "127.0.0.1:6533", noted: true},
 		{settings: "cluster_listen: '127.0.0.2:7000'", node: "127.0.0.2:7000", noted: true},
 		{settings: serviceWithTLS, node: "127.0.0.1:7533", certificates: true, noted: true},
-		{settings: serviceWithTLS, line: "--node 192.0.2.2:5533", node: "192.0.2.2:5533", certificates: true, noted: true},
-		{settings: serviceWithTLS, line: "--node localhost:7533", node: "localhost:7533", certificates: true, noted: true},
+		{settings: serviceWithTLS, line: "--node 192.0.2.2:5533", node: "192.0.2.2:5533",
+			certificates: true, noted: true},
+		{settings: serviceWithTLS, line: "--node localhost:7533", node: "localhost:7533",
+			certificates: true, noted: true},
 		{settings: serviceWithTLS, line: "--node 127.0.0.1:5534", node: "127.0.0.1:5534"},
 		{settings: serviceWithTLS, variable: "127.0.0.1:5534", node: "127.0.0.1:5534"},
 		{settings: serviceWithTLS, line: "--config " + os.DevNull, node: "127.0.0.1:5533"},
-		{settings: serviceWithTLS, line: "--cluster-cert a --cluster-key b --cluster-ca c", node: "127.0.0.1:7533", noted: true},
+		{settings: serviceWithTLS, line: "--cluster-cert a --cluster-key b --cluster-ca c",
+			node: "127.0.0.1:7533", noted: true},
 	} {
 		dir := useService(t, c.settings)
 		t.Setenv("SEQD_NODE", c.variable)
@@ -74,7 +77,8 @@ func TestServiceAddressAndCertificates(t *testing.T) {
 			if command == "backup file " {
 				got = cli.Backup.AnyNode
 			}
-			if got.Node != c.node || (got.ClusterCA == dir+"/ca.pem") != c.certificates || strings.Contains(notes, ServiceFile) != c.noted {
+			if got.Node != c.node || (got.ClusterCA == dir+"/ca.pem") != c.certificates ||
+				strings.Contains(notes, ServiceFile) != c.noted {
 				t.Errorf("%s%+v: got %+v and %q", command, c, got, notes)
 			}
 		}
@@ -95,8 +99,10 @@ func TestServiceWithCertificateForOneName(t *testing.T) {
 }
 
 func TestUnusableService(t *testing.T) {
-	for settings, want := range map[string]string{"cluster-listen: off": "disables the cluster port", "cluster-listen: no": "disables the cluster port",
-		"listen: [": "--config /dev/null"} {
+	for settings, want := range map[string]string{
+		"cluster-listen: off": "disables the cluster port", "cluster-listen: no": "disables the cluster port",
+		"listen: [": "--config /dev/null",
+	} {
 		useService(t, settings)
 		if _, _, err := parseLine("backup file"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", settings, err)
@@ -125,7 +131,8 @@ func TestServiceDirectories(t *testing.T) {
 		{"cert --bundle 192.0.2.9", "DIR/tls/ca.pem", "./seqd-tls"},
 		{"cert --bundle 192.0.2.8 192.0.2.9", "", "--bundle db1 --bundle db2 --bundle db3"},
 	} {
-		expand := strings.NewReplacer("DIR", useService(t, "data-dir: DIR/data\nnode-id: n1\ntls-cert: DIR/tls/server.pem")).Replace
+		expand := strings.NewReplacer("DIR", useService(t,
+			"data-dir: DIR/data\nnode-id: n1\ntls-cert: DIR/tls/server.pem")).Replace
 		if err := os.MkdirAll(filepath.Clean(expand(c.existing)), 0o700); err != nil {
 			t.Fatal(err)
 		}

@@ -53,8 +53,16 @@ func nearest(key string, known []string) string {
 
 // foreignFlags maps the options of postgres and psql to the flags that have their purpose in one of seqd's commands.
 var foreignFlags = map[string][]string{
-	"-p": {"listen", "port", "node"}, "--port": {"node"}, "--host": {"node"}, "-D": {"data-dir"}, "--pgdata": {"data-dir"},
-	"-k": {"socket-dir"}, "-c": {"set"}, "-N": {"max-connections"}, "-U": {"superuser"}, "-d": {"database"},
+	"-p":       {"listen", "port", "node"},
+	"--port":   {"node"},
+	"--host":   {"node"},
+	"-D":       {"data-dir"},
+	"--pgdata": {"data-dir"},
+	"-k":       {"socket-dir"},
+	"-c":       {"set"},
+	"-N":       {"max-connections"},
+	"-U":       {"superuser"},
+	"-d":       {"database"},
 }
 
 var unknownFlag = regexp.MustCompile(`^unknown flag (-[^ ,]*)`)
@@ -77,7 +85,8 @@ func suggestFlag(err error, args []string) error {
 	meant := slices.Concat(foreignFlags[typed], []string{synonyms[flagName(strings.TrimLeft(typed, "-"))]})
 	for _, arg := range args { // The parser reads -listen as -l followed by other letters.
 		name, _, _ := strings.Cut(arg, "=")
-		if strings.HasPrefix(name, typed) && slices.ContainsFunc(flags, func(f Flag) bool { return "-"+f.Name == name }) {
+		if strings.HasPrefix(name, typed) &&
+			slices.ContainsFunc(flags, func(f Flag) bool { return "-"+f.Name == name }) {
 			typed = name
 			meant = []string{name[1:]}
 		}

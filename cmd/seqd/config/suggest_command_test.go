@@ -27,7 +27,9 @@ func TestUnknownCommand(t *testing.T) {
 		t.Errorf("seqd frobnicate: got %v", err)
 	}
 
-	for _, typed := range []string{"", "--listen x", "serve status", "cluster", "cluster --node x", "cluster remove", "backup status extra"} {
+	for _, typed := range []string{
+		"", "--listen x", "serve status", "cluster", "cluster --node x", "cluster remove", "backup status extra",
+	} {
 		if err := UnknownCommand(strings.Fields(typed)); err != nil {
 			t.Errorf("seqd %s: got %v, want the parser's own error", typed, err)
 		}
@@ -36,8 +38,14 @@ func TestUnknownCommand(t *testing.T) {
 
 func TestUsageHint(t *testing.T) {
 	for args, want := range map[string]string{
-		"--nonsense": "help serve", "serve --nonsense": "help serve", "doctor --nonsense sync": "help doctor", "--config f backup": "help backup",
-		"cluster join": "help cluster join", "cluster nonsense": "help cluster", "nonsense": "help", "run --x sync": "help run",
+		"--nonsense":             "help serve",
+		"serve --nonsense":       "help serve",
+		"doctor --nonsense sync": "help doctor",
+		"--config f backup":      "help backup",
+		"cluster join":           "help cluster join",
+		"cluster nonsense":       "help cluster",
+		"nonsense":               "help",
+		"run --x sync":           "help run",
 	} {
 		if got := UsageHint(strings.Fields(args)); !strings.Contains(got, `"seqd `+want+`"`) {
 			t.Errorf("seqd %s: got %s, want %q", args, got, want)

@@ -8,7 +8,8 @@ import (
 )
 
 func parseSync(flags ...string) (*CLI, error) {
-	cli, _, err := Parse(append([]string{"sync", "--from", "a", "--to", "b"}, flags...), io.Discard, io.Discard, func(int) {})
+	cli, _, err := Parse(append([]string{"sync", "--from", "a", "--to", "b"}, flags...),
+		io.Discard, io.Discard, func(int) {})
 	return cli, err
 }
 
@@ -20,7 +21,9 @@ func TestPatternsKeepTheirQuotes(t *testing.T) {
 }
 
 func TestInvalidSyncFlags(t *testing.T) {
-	for _, flags := range [][]string{{"--only", ""}, {"--map", "orders"}, {"--dry-run", "--check"}, {"--wait=-1s"}, {"--margin=-1"}} {
+	for _, flags := range [][]string{
+		{"--only", ""}, {"--map", "orders"}, {"--dry-run", "--check"}, {"--wait=-1s"}, {"--margin=-1"},
+	} {
 		name, _, _ := strings.Cut(flags[0], "=")
 		if _, err := parseSync(flags...); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%q: got error %v, want one that names the flag", flags, err)

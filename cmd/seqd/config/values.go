@@ -32,7 +32,10 @@ func valueMappers() []kong.Option {
 	}
 
 	elements := map[reflect.Kind]kong.MapperFunc{
-		reflect.String: decodeText, reflect.Int: decodeNumber, reflect.Int64: decodeNumber, reflect.Uint64: decodeNumber,
+		reflect.String: decodeText,
+		reflect.Int:    decodeNumber,
+		reflect.Int64:  decodeNumber,
+		reflect.Uint64: decodeNumber,
 	}
 
 	return append(options, kong.KindMapper(reflect.Slice, listMapper{elements, kong.NewRegistry().RegisterDefaults()}))
@@ -339,7 +342,8 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 		texts = kong.SplitEscaped(unquote(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
 	}
 
-	empty := (!list && len(texts) == 0) || slices.ContainsFunc(texts, func(text string) bool { return unquote(text) == "" })
+	empty := (!list && len(texts) == 0) ||
+		slices.ContainsFunc(texts, func(text string) bool { return unquote(text) == "" })
 	if empty && slices.Contains(nonEmptyLists, ctx.Value.Name) {
 		return errors.New("the value is empty")
 	}

@@ -56,8 +56,8 @@ func TestEquivalentFiles(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if !slices.Equal(s.Join, []string{"a:5533", "b:5533"}) || s.MaxConnections != 100 || s.AuthTimeout != 5*time.Minute ||
-			!s.Ephemeral || s.LogLevel != "info" || s.MaxMessageSize != 64<<20 {
+		if !slices.Equal(s.Join, []string{"a:5533", "b:5533"}) || s.MaxConnections != 100 ||
+			s.AuthTimeout != 5*time.Minute || !s.Ephemeral || s.LogLevel != "info" || s.MaxMessageSize != 64<<20 {
 			t.Errorf("%s: %+v", name, s)
 		}
 		if name == "JSON" && s.DataDir != "/srv/😀" {
@@ -81,7 +81,8 @@ func TestEmptyIsNotSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.DataDir != "./seqd-data" || s.NodeID != "" || len(s.Join) > 0 || s.LogLevel != "info" || s.MaxConnections != 7 {
+	if s.DataDir != "./seqd-data" || s.NodeID != "" || len(s.Join) > 0 ||
+		s.LogLevel != "info" || s.MaxConnections != 7 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -140,7 +141,9 @@ func TestRejectedLines(t *testing.T) {
 
 // TestNumbers checks the accepted number formats. A leading zero does not make a number octal.
 func TestNumbers(t *testing.T) {
-	for text, want := range map[string]uint64{"010000": 10000, "08": 8, "0": 0, "00": 0, "1e6": 1000000, "0x10": 16, "1_000": 1000, " 5 ": 5} {
+	for text, want := range map[string]uint64{
+		"010000": 10000, "08": 8, "0": 0, "00": 0, "1e6": 1000000, "0x10": 16, "1_000": 1000, " 5 ": 5,
+	} {
 		cli, _, err := parse(t, "restore", "--skip", text, "b")
 		if err != nil || *cli.Restore.Skip != want {
 			t.Errorf("%s: %v", text, err)
@@ -161,8 +164,17 @@ func TestNumbers(t *testing.T) {
 
 func TestDurations(t *testing.T) {
 	for text, want := range map[string]time.Duration{
-		"1m30s": 90 * time.Second, "30": 30 * time.Second, "1min": time.Minute, "1.5 min": 90 * time.Second, "500ms": 500 * time.Millisecond,
-		"1d": 24 * time.Hour, "1d12h": 36 * time.Hour, "2H": 2 * time.Hour, "1.250s": 1250 * time.Millisecond, "2h": 2 * time.Hour, "1000us": time.Millisecond,
+		"1m30s":   90 * time.Second,
+		"30":      30 * time.Second,
+		"1min":    time.Minute,
+		"1.5 min": 90 * time.Second,
+		"500ms":   500 * time.Millisecond,
+		"1d":      24 * time.Hour,
+		"1d12h":   36 * time.Hour,
+		"2H":      2 * time.Hour,
+		"1.250s":  1250 * time.Millisecond,
+		"2h":      2 * time.Hour,
+		"1000us":  time.Millisecond,
 	} {
 		cli, _, err := parse(t, "--auth-timeout", text)
 		if err != nil || cli.Serve.AuthTimeout != want {

@@ -96,7 +96,9 @@ func isBoolean(text string) bool {
 func areFindingKinds(text string) bool {
 	field, _ := reflect.TypeFor[Doctor]().FieldByName("Skip")
 	kinds := strings.Split(field.Tag.Get("enum"), ",")
-	return !slices.ContainsFunc(strings.Split(text, ","), func(kind string) bool { return !slices.Contains(kinds, unquote(kind)) })
+	return !slices.ContainsFunc(strings.Split(text, ","), func(kind string) bool {
+		return !slices.Contains(kinds, unquote(kind))
+	})
 }
 
 // assignVariables decides which variables each flag reads.
@@ -108,7 +110,9 @@ func assignVariables(k *kong.Kong) error {
 				continue
 			}
 			if !mayShare(todo[0].Path(), readers[flag.Name]) {
-				flag.Tag.Vars = flag.Tag.Vars.CloneWith(kong.Vars{onlyVariable: variableOf(todo[0].Name + "-" + flag.Name)})
+				flag.Tag.Vars = flag.Tag.Vars.CloneWith(kong.Vars{
+					onlyVariable: variableOf(todo[0].Name + "-" + flag.Name),
+				})
 			}
 
 			own := ownVariable(flag)
@@ -133,7 +137,8 @@ func ignoreOtherCommands(ctx *kong.Context) error {
 	selected := ctx.Flags()
 	if node := ctx.Selected(); node != nil && !readsConfigFile(node) {
 		if onCommandLine(ctx, "config") {
-			return fmt.Errorf("--config: seqd %s reads no configuration file; pass its flags, or set their variables", node.Name)
+			return fmt.Errorf("--config: seqd %s reads no configuration file; pass its flags, or set their variables",
+				node.Name)
 		}
 		selected = node.Flags
 	}
@@ -148,12 +153,15 @@ func ignoreOtherCommands(ctx *kong.Context) error {
 
 // onCommandLine reports whether the command line itself sets the named flag.
 func onCommandLine(ctx *kong.Context, name string) bool {
-	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && !p.Resolved && p.Flag.Name == name })
+	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool {
+		return p.Flag != nil && !p.Resolved && p.Flag.Name == name
+	})
 }
 
 // overridden reports whether the command line, or a variable that is not shared, sets the flag.
 func overridden(ctx *kong.Context, flag *kong.Flag) bool {
-	return onCommandLine(ctx, flag.Name) || (ownVariable(flag) != variableOf(flag.Name) && variableSet(ownVariable(flag)))
+	return onCommandLine(ctx, flag.Name) ||
+		(ownVariable(flag) != variableOf(flag.Name) && variableSet(ownVariable(flag)))
 }
 
 // sharedSettingWarnings returns a warning for each shared variable or configuration key that the selected command
@@ -173,11 +181,23 @@ func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 
 		switch {
 		case variableSet(shared) && isForeign(flag, os.Getenv(shared)):
-			list = append(list, Warning{"ignoring an environment variable that belongs to another command", shared, hint})
+			list = append(list, Warning{
+				"ignoring an environment variable that belongs to another command",
+				shared,
+				hint,
+			})
 		case variableSet(shared) && own != shared:
-			list = append(list, Warning{"using an environment variable that also controls another command", shared, hint})
+			list = append(list, Warning{
+				"using an environment variable that also controls another command",
+				shared,
+				hint,
+			})
 		case !variableSet(shared) && f.isForeign(flag):
-			list = append(list, Warning{"ignoring a configuration key that belongs to another command", flag.Name, hint})
+			list = append(list, Warning{
+				"ignoring a configuration key that belongs to another command",
+				flag.Name,
+				hint,
+			})
 		}
 	}
 

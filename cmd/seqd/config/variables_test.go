@@ -15,13 +15,23 @@ import (
 func TestVariablesHaveOneMeaning(t *testing.T) {
 	const nodeCommands = "backup, cluster, health"
 	sameMeaning := map[string]string{
-		"SEQD_CLUSTER_CA": nodeCommands + ", serve", "SEQD_CLUSTER_CERT": nodeCommands + ", serve", "SEQD_CLUSTER_KEY": nodeCommands + ", serve",
-		"SEQD_NODE": nodeCommands, "SEQD_TIMEOUT": nodeCommands,
-		"SEQD_DATA_DIR": "cluster recover, restore, serve", "SEQD_NODE_ID": "restore, serve", "SEQD_NON_VOTER": "cluster join, serve",
-		"SEQD_JSON": "cluster status, doctor", "SEQD_SKIP": "cluster recover, restore", "SEQD_DETACH": "cluster recover, restore",
-		"SEQD_HOLD": "cluster recover, restore",
-		"SEQD_FROM": "feed, return", "SEQD_TO": "feed, return", "SEQD_SOCKET_DIR": "serve, trial",
-		"SEQD_PRINT_GRANTS": "doctor, feed, return, sync", "SEQD_SCAN": "doctor, feed, return, sync",
+		"SEQD_CLUSTER_CA":   nodeCommands + ", serve",
+		"SEQD_CLUSTER_CERT": nodeCommands + ", serve",
+		"SEQD_CLUSTER_KEY":  nodeCommands + ", serve",
+		"SEQD_NODE":         nodeCommands,
+		"SEQD_TIMEOUT":      nodeCommands,
+		"SEQD_DATA_DIR":     "cluster recover, restore, serve",
+		"SEQD_NODE_ID":      "restore, serve",
+		"SEQD_NON_VOTER":    "cluster join, serve",
+		"SEQD_JSON":         "cluster status, doctor",
+		"SEQD_SKIP":         "cluster recover, restore",
+		"SEQD_DETACH":       "cluster recover, restore",
+		"SEQD_HOLD":         "cluster recover, restore",
+		"SEQD_FROM":         "feed, return",
+		"SEQD_TO":           "feed, return",
+		"SEQD_SOCKET_DIR":   "serve, trial",
+		"SEQD_PRINT_GRANTS": "doctor, feed, return, sync",
+		"SEQD_SCAN":         "doctor, feed, return, sync",
 	}
 
 	root, err := Describe()

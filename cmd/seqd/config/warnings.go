@@ -69,7 +69,11 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		case own.variableOf[name] != "" && variable == variableOf(name): // sharedSettingWarnings covers this.
 		case all.variables[variable]:
 			if serving && !forAdministration(name, os.Getenv(variable)) {
-				list = append(list, Warning{"environment variable has no effect on the server", variable, didYouMean(meant)})
+				list = append(list, Warning{
+					"environment variable has no effect on the server",
+					variable,
+					didYouMean(meant),
+				})
 			}
 		case serving || meant != "":
 			list = append(list, Warning{"unknown environment variable", variable, didYouMean(meant)})
@@ -88,10 +92,18 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	}
 
 	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
-		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove either this setting or the password"})
+		list = append(list, Warning{
+			"setting has no effect, because a password is set",
+			"allow-unauthenticated",
+			"remove either this setting or the password",
+		})
 	}
 	if password := cli.Serve.Password; strings.TrimSpace(password) != password { // SCRAM ignores most other invisible characters.
-		list = append(list, Warning{invisibleValue, "password", "the password begins or ends with white space, which clients must send too"})
+		list = append(list, Warning{
+			invisibleValue,
+			"password",
+			"the password begins or ends with white space, which clients must send too",
+		})
 	}
 
 	return slices.Concat(list, cli.Serve.implausibleValues(), exposedPassword(ctx, cli, f))
@@ -112,7 +124,11 @@ func invisibleValues(ctx *kong.Context) (list []Warning) {
 
 		for _, text := range texts {
 			if found := phrase.DescribeInvisible(text); found != "" {
-				list = append(list, Warning{invisibleValue, flag.Name, "the value " + found + "; remove that character unless it is intended"})
+				list = append(list, Warning{
+					invisibleValue,
+					flag.Name,
+					"the value " + found + "; remove that character unless it is intended",
+				})
 				break
 			}
 		}
@@ -198,7 +214,11 @@ func didYouMean(name string) string {
 func (s *Serve) implausibleValues() (list []Warning) {
 	const message = "value is unusually small"
 	if n := s.TableMemory; n > 0 && n < 1<<10 {
-		list = append(list, Warning{message, "table-memory", fmt.Sprintf("the limit is %d bytes; did you mean %dMiB?", n, n)})
+		list = append(list, Warning{
+			message,
+			"table-memory",
+			fmt.Sprintf("the limit is %d bytes; did you mean %dMiB?", n, n),
+		})
 	}
 
 	for _, period := range []struct {
@@ -206,7 +226,11 @@ func (s *Serve) implausibleValues() (list []Warning) {
 		value time.Duration
 	}{{"warn-ending", s.WarnEnding}, {"blocks-keep", s.BlocksKeep}} {
 		if period.value > 0 && period.value < 15*time.Minute {
-			list = append(list, Warning{message, period.name, fmt.Sprintf("the duration is only %v; if you meant days, add the unit d, as in 30d", period.value)})
+			list = append(list, Warning{
+				message,
+				period.name,
+				fmt.Sprintf("the duration is only %v; if you meant days, add the unit d, as in 30d", period.value),
+			})
 		}
 	}
 

@@ -9,7 +9,8 @@ import (
 
 func TestWarnings(t *testing.T) {
 	for _, c := range []struct{ args, variable, file, want string }{
-		{variable: "SEQD_DATADIR=/srv", want: `unknown environment variable: "SEQD_DATADIR"; did you mean SEQD_DATA_DIR?`},
+		{variable: "SEQD_DATADIR=/srv",
+			want: `unknown environment variable: "SEQD_DATADIR"; did you mean SEQD_DATA_DIR?`},
 		{variable: "seqd_listen=127.0.0.1:1", want: "did you mean SEQD_LISTEN?"},
 		{variable: "SEQD_COLOUR=red", want: "seqd help serve"},
 		{variable: "SEQD_PORT=6000", want: `no effect on the server: "SEQD_PORT"; did you mean SEQD_LISTEN?`},
@@ -62,7 +63,8 @@ func TestWarnings(t *testing.T) {
 			}
 
 			got := cli.Warnings
-			if (c.want == "" && len(got) > 0) || (c.want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), c.want))) {
+			if (c.want == "" && len(got) > 0) ||
+				(c.want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), c.want))) {
 				t.Errorf("warnings are %q, want %q", got, c.want)
 			}
 		})

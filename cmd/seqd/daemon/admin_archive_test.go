@@ -54,7 +54,10 @@ func TestArchiveMarginLasts(t *testing.T) {
 				t.Errorf("%s: a sequence that stopped when the outage began is not in use", name)
 			}
 			for name, rate := range c.rates {
-				list = append(list, usage.Recent{ID: engine.SequenceID{Database: db.OID, Sequence: oids[name]}, PerSecond: rate})
+				list = append(list, usage.Recent{
+					ID:        engine.SequenceID{Database: db.OID, Sequence: oids[name]},
+					PerSecond: rate,
+				})
 			}
 			return list
 		})

@@ -54,7 +54,8 @@ func (f *exhaustionMonitor) warnAhead() {
 			ahead[l.ID] = true
 			logged++
 			f.log.Warn("time-ordered sequence is ahead of the clock", "database", l.database, "sequence", l.title(),
-				"ahead_seconds", math.Round(l.Ahead), "remedy", "values remain unique, but encode a future time; check the clocks of all nodes, and whether setval moved the sequence forward")
+				"ahead_seconds", math.Round(l.Ahead),
+				"remedy", "values remain unique, but encode a future time; check the clocks of all nodes, and whether setval moved the sequence forward")
 		}
 	}
 

@@ -23,5 +23,10 @@ func archiveOptions(f config.ArchiveFlags, logger *slog.Logger) (archive.Options
 		logger.Warn("the archive does not connect as psql would", "archive", store.Target(), "hint", warning)
 	}
 
-	return archive.Options{Store: store, Margin: f.ArchiveMargin, Restore: f.ArchiveRestore, Complete: f.ArchiveComplete}, nil
+	return archive.Options{
+		Store:    store,
+		Margin:   f.ArchiveMargin,
+		Restore:  f.ArchiveRestore,
+		Complete: f.ArchiveComplete,
+	}, nil
 }

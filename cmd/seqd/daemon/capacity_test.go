@@ -28,13 +28,15 @@ func TestTableMemoryCountsLiveRows(t *testing.T) {
 		{strings.Repeat("UPDATE t SET n = n + 0; ", 3) + ok, "ok"},
 		{strings.Repeat("UPDATE t SET n = 1 WHERE n = 1; ", 1200) + ok, "ok"},
 		{"BEGIN; " + strings.Repeat("SAVEPOINT p; UPDATE t SET n = n + 0; RELEASE p; ", 3) + "COMMIT" + ok, "53200"},
-		{"ROLLBACK; BEGIN; " + strings.Repeat("SAVEPOINT p; UPDATE t SET n = n + 0 WHERE n <= 300; RELEASE p; ", 9) + "COMMIT" + ok, "ok"},
+		{"ROLLBACK; BEGIN; " + strings.Repeat("SAVEPOINT p; UPDATE t SET n = n + 0 WHERE n <= 300; RELEASE p; ", 9) +
+			"COMMIT" + ok, "ok"},
 		// Each savepoint that is not released keeps its own version of the rows.
 		{"BEGIN; " + strings.Repeat("SAVEPOINT p; UPDATE t SET n = n + 0 WHERE n <= 300; ", 9) + ok, "53200"},
 		{"ROLLBACK; TRUNCATE t; " + fill("t", 900), "900"},
 		{"DELETE FROM t; " + fill("t", 900), "900"},
 		{strings.Repeat("DROP TABLE t; "+create+fill("t", 900)+"; ", 3) + ok, "ok"},
-		{"BEGIN; SAVEPOINT p; DROP TABLE t; " + create + fill("t", 900) + "; ROLLBACK TO p; " + fill("t", 200), "53200"},
+		{"BEGIN; SAVEPOINT p; DROP TABLE t; " + create + fill("t", 900) + "; ROLLBACK TO p; " + fill("t", 200),
+			"53200"},
 		{"ROLLBACK; ALTER TABLE t ALTER n TYPE bigint" + ok, "ok"},
 		{"UPDATE t SET filler = filler || filler" + ok, "53200"},
 	})
@@ -117,7 +119,10 @@ func TestCatalogMemory(t *testing.T) {
 		t.Errorf("after %d branches: %v", branches, err)
 	}
 
-	answers(t, a, []answer{{"ALTER SEQUENCE s RESTART 7; SELECT nextval('s')", "7"}, {"DROP TABLE t; " + comment("SEQUENCE s", 600), "ok"}})
+	answers(t, a, []answer{
+		{"ALTER SEQUENCE s RESTART 7; SELECT nextval('s')", "7"},
+		{"DROP TABLE t; " + comment("SEQUENCE s", 600), "ok"},
+	})
 }
 
 // TestCatalogMemoryWithOpenTransactions checks that a commit counts the objects that other sessions have committed
@@ -127,7 +132,8 @@ func TestCatalogMemoryWithOpenTransactions(t *testing.T) {
 	a, b := s.connect("postgres"), s.connect("postgres")
 
 	begin := func(name string) string {
-		return fmt.Sprintf("BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE TABLE %s (); COMMENT ON TABLE %[1]s IS '%s'; SELECT 'ok'", name, strings.Repeat("x", 600_000))
+		return fmt.Sprintf("BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE TABLE %s (); COMMENT ON TABLE %[1]s IS '%s'; SELECT 'ok'",
+			name, strings.Repeat("x", 600_000))
 	}
 
 	answers(t, a, []answer{{begin("a"), "ok"}})

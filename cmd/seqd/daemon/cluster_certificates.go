@@ -34,7 +34,8 @@ func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*c
 	return &clusterCertificates{
 		tls:      loaded,
 		expiring: certs.FirstToExpire(loaded.Certificates[0], files.ClusterCA),
-		problem:  cmp.Or(certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()), certs.CheckComplete(files.ClusterCA)),
+		problem: cmp.Or(certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()),
+			certs.CheckComplete(files.ClusterCA)),
 	}, nil
 }
 
@@ -92,7 +93,8 @@ func (p *clusterPort) checkReplacement(previous, next *clusterCertificates) erro
 
 	host, _, _ := net.SplitHostPort(p.Addr()) // The address was validated at startup.
 	if err := next.leaf().VerifyHostname(host); err != nil && previous.leaf().VerifyHostname(host) == nil {
-		return fmt.Errorf("the certificate in %s must include this node's host name %s: %w", p.files.ClusterCert, host, err)
+		return fmt.Errorf("the certificate in %s must include this node's host name %s: %w",
+			p.files.ClusterCert, host, err)
 	}
 
 	return nil

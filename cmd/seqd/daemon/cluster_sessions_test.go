@@ -58,7 +58,8 @@ func TestSessionsAcrossNodes(t *testing.T) {
 		result := make(chan string, 1)
 		go func() { result <- valuesOrCode(waiter, "SELECT pg_advisory_lock(1)") }()
 		const blockers = "SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE NOT granted"
-		for end := time.Now().Add(30 * time.Second); valuesOrCode(admin, blockers) != fmt.Sprint(holder.PgConn().PID()); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(30 * time.Second); valuesOrCode(admin, blockers) !=
+			fmt.Sprint(holder.PgConn().PID()); time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("the follower does not show the lock wait on the leader")
 			}
@@ -83,7 +84,10 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	}
 	defer conn.Close()
 
-	_, err = conn.Write(encode(t, &pgproto3.CancelRequest{ProcessID: waiter.PgConn().PID(), SecretKey: waiter.PgConn().SecretKey()}))
+	_, err = conn.Write(encode(t, &pgproto3.CancelRequest{
+		ProcessID: waiter.PgConn().PID(),
+		SecretKey: waiter.PgConn().SecretKey(),
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,8 +97,10 @@ func TestSessionsAcrossNodes(t *testing.T) {
 
 	expect(admin, "", "SET ROLE signaler")
 	expect(admin, "42501", "SELECT pg_terminate_backend(%d)", holder.PgConn().PID())
-	expect(admin, "<insufficient privilege>", "SELECT query FROM pg_stat_activity WHERE pid = %d", holder.PgConn().PID())
-	expect(admin, "t", "RESET ROLE; SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE application_name = 'holder'")
+	expect(admin, "<insufficient privilege>", "SELECT query FROM pg_stat_activity WHERE pid = %d",
+		holder.PgConn().PID())
+	expect(admin, "t",
+		"RESET ROLE; SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE application_name = 'holder'")
 	expect(waiter, "t", "SELECT pg_try_advisory_lock(1)")
 	expect(admin, "f", "SELECT pg_terminate_backend(%d)", holder.PgConn().PID())
 	expect(waiter, "t", "SELECT pg_terminate_backend(%d, 30000)", admin.PgConn().PID())
@@ -103,7 +109,8 @@ func TestSessionsAcrossNodes(t *testing.T) {
 
 // TestActivityFormat checks that the rows of pg_stat_activity that an earlier release sends can still be decoded.
 func TestActivityFormat(t *testing.T) {
-	d := json.NewDecoder(strings.NewReader(`{"PID":1,"Database":5,"Role":10,"Application":"a","Address":"192.0.2.1","Port":2,
+	d := json.NewDecoder(strings.NewReader(
+		`{"PID":1,"Database":5,"Role":10,"Application":"a","Address":"192.0.2.1","Port":2,
 		"Start":3,"Transaction":4,"Query":5,"Change":6,"State":"active","WaitType":"Lock","Wait":"advisory","VirtualID":7,
 		"TransactionID":8,"Text":"t","TLS":{"Version":"v","Cipher":"c","Bits":256,"ClientDN":"d","Serial":"9","Issuer":"i"}}`))
 

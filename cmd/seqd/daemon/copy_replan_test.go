@@ -10,7 +10,10 @@ import (
 func TestCopyAfterConcurrentAlter(t *testing.T) {
 	s := startSQL(t)
 	a, b := s.connect("postgres"), s.connect("postgres")
-	answers(t, a, []answer{{"CREATE TABLE t (i int); SELECT 1", "1"}, {"BEGIN; ALTER TABLE t ADD CHECK (i > 0); SELECT 1", "1"}})
+	answers(t, a, []answer{
+		{"CREATE TABLE t (i int); SELECT 1", "1"},
+		{"BEGIN; ALTER TABLE t ADD CHECK (i > 0); SELECT 1", "1"},
+	})
 	copied := make(chan error, 1)
 
 	go func() {

@@ -23,7 +23,11 @@ func TestExhaustionWarnings(t *testing.T) {
 	db, _ := catalog.Database("postgres")
 	var uses []engine.SequenceUse
 	for seq := range db.Sequences {
-		uses = append(uses, engine.SequenceUse{ID: engine.SequenceID{Database: db.OID, Sequence: seq.OID}, Since: 1, Day: 1})
+		uses = append(uses, engine.SequenceUse{
+			ID:    engine.SequenceID{Database: db.OID, Sequence: seq.OID},
+			Since: 1,
+			Day:   1,
+		})
 	}
 
 	var log bytes.Buffer
@@ -77,7 +81,8 @@ func TestExhaustionWarnings(t *testing.T) {
 	}
 
 	list, ending := f.metrics()
-	if len(list) != 2 || ending != 2 || list[0].Name != "orders_id_seq" || list[1].Name != `Odd "one"` || !list[1].Ending {
+	if len(list) != 2 || ending != 2 || list[0].Name != "orders_id_seq" ||
+		list[1].Name != `Odd "one"` || !list[1].Ending {
 		t.Errorf("%d: %+v", ending, list)
 	}
 }
@@ -87,7 +92,11 @@ func TestExhaustionWarnings(t *testing.T) {
 func TestManyNearlyExhausted(t *testing.T) {
 	f := &exhaustionMonitor{leads: func() bool { return true }, at: time.Now()}
 	for i := range 40 {
-		l := fillLevel{Outlook: engine.Outlook{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}}, nearlyExhausted: true, exhausted: i == 0}
+		l := fillLevel{
+			Outlook:         engine.Outlook{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}},
+			nearlyExhausted: true,
+			exhausted:       i == 0,
+		}
 		l.ID.Sequence = engine.OID(i)
 		l.seq = &engine.Sequence{}
 		f.list = append(f.list, l)

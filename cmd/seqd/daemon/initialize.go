@@ -40,7 +40,8 @@ func (i *initialization) callback() func(context.Context) (*node.State, error) {
 			return nil, fmt.Errorf("initialization failed: %w\nNo changes were kept. Fix the error and start seqd again", err)
 		}
 		i.done = true
-		i.logger.Info("initialized a new cluster", "superuser", i.cfg.SuperuserName(), "locale", cmp.Or(i.cfg.InitialLocale(), "C"))
+		i.logger.Info("initialized a new cluster",
+			"superuser", i.cfg.SuperuserName(), "locale", cmp.Or(i.cfg.InitialLocale(), "C"))
 		return state, nil
 	}
 }
@@ -60,13 +61,15 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 	}
 
 	broken := make(chan error, 1)
-	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil, nodeHooks{initialState: emptyCluster(cfg.InitialLocale(), logger)})
+	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil,
+		nodeHooks{initialState: emptyCluster(cfg.InitialLocale(), logger)})
 	if err != nil {
 		return nil, err
 	}
 
 	gate.member = m
-	srv := newServer(&scratch, m.backend, gate, map[string]string{}, newDirectory(cfg, m), newCapacity(&scratch, logger), logger)
+	srv := newServer(&scratch, m.backend, gate, map[string]string{}, newDirectory(cfg, m),
+		newCapacity(&scratch, logger), logger)
 	err = initdb.Run(ctx, &cfg.InitFlags, func() net.Conn {
 		client, server := net.Pipe()
 		go srv.ServeConn(&inProcessConn{Conn: server, from: &net.UnixAddr{Net: "unix"}})
@@ -145,12 +148,18 @@ func warnIfPasswordUnchecked(cfg *config.Serve, a *access, logger *slog.Logger) 
 func sessionDefaults(cfg *config.Serve) []settings.Parameter {
 	defaults := []settings.Parameter{{Name: "seqd.max_staleness", Value: maxStaleness(cfg)}}
 	if cfg.PostgreSQLVersion > settings.CatalogVersion {
-		defaults = append(defaults, settings.Parameter{Name: settings.VersionParameter, Value: strconv.Itoa(cfg.PostgreSQLVersion)})
+		defaults = append(defaults, settings.Parameter{
+			Name:  settings.VersionParameter,
+			Value: strconv.Itoa(cfg.PostgreSQLVersion),
+		})
 	}
 
 	for line := range strings.Lines(strings.Join(cfg.Set, "\n")) { // SEQD_SET holds one assignment per line.
 		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(line) != "" {
-			defaults = append(defaults, settings.Parameter{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})
+			defaults = append(defaults, settings.Parameter{
+				Name:  strings.TrimSpace(name),
+				Value: strings.TrimSpace(value),
+			})
 		}
 	}
 
@@ -168,7 +177,9 @@ func checkSessionDefaults(cfg *config.Serve) error {
 			return &config.UsageError{Err: fmt.Errorf("--set: unrecognized configuration parameter %q", p.Name)}
 		}
 		if furtherAssignment.MatchString(p.Value) {
-			return &config.UsageError{Err: fmt.Errorf("--set %s: the value contains another assignment; repeat the flag, or put each assignment on its own line", p.Name)}
+			return &config.UsageError{
+				Err: fmt.Errorf("--set %s: the value contains another assignment; repeat the flag, or put each assignment on its own line", p.Name),
+			}
 		}
 		if err := s.SetServer(p.Name, p.Value); err != nil {
 			return &config.UsageError{Err: fmt.Errorf("--set %s: %w", p.Name, err)}

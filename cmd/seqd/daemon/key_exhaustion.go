@@ -90,7 +90,8 @@ func (k *keyMonitor) scan(work *oneproc.Background) {
 	})
 
 	slices.SortFunc(levels, func(a, b keyLevel) int {
-		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.id.Database, b.id.Database), cmp.Compare(a.id.Sequence, b.id.Sequence))
+		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.id.Database, b.id.Database),
+			cmp.Compare(a.id.Sequence, b.id.Sequence))
 	})
 
 	k.levels.Store(&levels)
@@ -136,8 +137,10 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 
 		before, known := k.warned[l.id]
 		if (!known || (l.Left <= before/2 && before > 0)) && logged < maxWarnings {
-			k.log.Warn("key is exhausted or nearly exhausted", "database", l.Database, "sequence", parser.QuoteIdent(l.Schema)+"."+parser.QuoteIdent(l.Name),
-				"used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left, "remedy", "query sequence_keys to find the key whose counter is near the limit, and extend the sequence's range with ALTER SEQUENCE")
+			k.log.Warn("key is exhausted or nearly exhausted",
+				"database", l.Database, "sequence", parser.QuoteIdent(l.Schema)+"."+parser.QuoteIdent(l.Name),
+				"used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left,
+				"remedy", "query sequence_keys to find the key whose counter is near the limit, and extend the sequence's range with ALTER SEQUENCE")
 			warned[l.id] = l.Left
 			logged++
 		} else if known {

@@ -27,7 +27,11 @@ func TestKeyMonitor(t *testing.T) {
 	c := connect(t, srv)
 	source := &countedKeys{keySource: m.node}
 	var log bytes.Buffer
-	k := &keyMonitor{source: source, full: (&exhaustionMonitor{used: 0.8}).full, log: slog.New(slog.NewTextHandler(&log, nil))}
+	k := &keyMonitor{
+		source: source,
+		full:   (&exhaustionMonitor{used: 0.8}).full,
+		log:    slog.New(slog.NewTextHandler(&log, nil)),
+	}
 	for _, step := range []struct {
 		sql, want string
 		warnings  int
@@ -40,7 +44,8 @@ func TestKeyMonitor(t *testing.T) {
 		{"SELECT nextval('down', 'secret')", "down 9 true,up 30 false,0", 1},
 		{"INSERT INTO sequence_keys VALUES ('down', 'secret', -100)", "down 0 true,up 30 false,0", 2},
 		{"SET check_function_bodies = off", "down 0 true,up 30 false,0", 2},
-		{"INSERT INTO sequence_keys VALUES ('up', 'a', 4), ('down', 'new', -1), ('up', 'a', NULL)", "down 0 true,up 30 false,3", 2},
+		{"INSERT INTO sequence_keys VALUES ('up', 'a', 4), ('down', 'new', -1), ('up', 'a', NULL)",
+			"down 0 true,up 30 false,3", 2},
 		{"DROP SEQUENCE down", "up 30 false,2", 2},
 	} {
 		c.ask(simple(t, step.sql), 1)

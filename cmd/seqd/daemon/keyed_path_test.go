@@ -55,7 +55,8 @@ func prepareKeyed(t *testing.T, c *wireClient) {
 
 // askAll sends any messages, and returns all responses. The response to Close marks their end.
 func (c *wireClient) askAll(b []byte) []byte {
-	c.in <- append(b[:len(b):len(b)], encode(c.t, &pgproto3.Sync{}, &pgproto3.Close{ObjectType: 'S', Name: "end"}, &pgproto3.Sync{})...)
+	c.in <- append(b[:len(b):len(b)],
+		encode(c.t, &pgproto3.Sync{}, &pgproto3.Close{ObjectType: 'S', Name: "end"}, &pgproto3.Sync{})...)
 	var got []byte
 	for len(got) == 0 || !bytes.HasSuffix(got[:len(got)-1], []byte("3\x00\x00\x00\x04Z\x00\x00\x00\x05")) {
 		got = append(got, <-c.out...)
@@ -95,7 +96,8 @@ func (r keyedStream) statement(i int, style int) []byte {
 	x := keyedStatements[i]
 	if style == 0 {
 		args := r.pick("'%s', '%s'%.0s", "'%s', '%s', '%s'")
-		return simple(r.t, strings.ReplaceAll(fmt.Sprintf("SELECT nextval("+args+")", r.value('S'), r.value('K'), r.value('K')), "\x00", ""))
+		return simple(r.t, strings.ReplaceAll(
+			fmt.Sprintf("SELECT nextval("+args+")", r.value('S'), r.value('K'), r.value('K')), "\x00", ""))
 	}
 
 	var b []byte
@@ -128,13 +130,17 @@ func (r keyedStream) pipeline() (b []byte) {
 	for range 1 + r.IntN(20) {
 		switch n := r.IntN(60); {
 		case n < 4:
-			b = append(b, simple(r.t, r.pick("BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL REPEATABLE READ", "COMMIT", "COMMIT", "ROLLBACK",
-				"SET ROLE u", "RESET ROLE", "SET client_encoding = LATIN1", "RESET client_encoding", "SET standard_conforming_strings = off",
-				"RESET standard_conforming_strings", "SELECT currval('s'), lastval()", "ALTER SEQUENCE s INCREMENT 2"))...)
+			b = append(b, simple(r.t, r.pick("BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL REPEATABLE READ",
+				"COMMIT", "COMMIT", "ROLLBACK",
+				"SET ROLE u", "RESET ROLE", "SET client_encoding = LATIN1", "RESET client_encoding",
+				"SET standard_conforming_strings = off",
+				"RESET standard_conforming_strings", "SELECT currval('s'), lastval()",
+				"ALTER SEQUENCE s INCREMENT 2"))...)
 		case n < 5:
 			b = append(b, encode(r.t, &pgproto3.Execute{})...)
 		case n < 6:
-			b = append(b, encode(r.t, &pgproto3.Parse{Query: "SET LOCAL ROLE u"}, &pgproto3.Bind{}, &pgproto3.Execute{})...)
+			b = append(b,
+				encode(r.t, &pgproto3.Parse{Query: "SET LOCAL ROLE u"}, &pgproto3.Bind{}, &pgproto3.Execute{})...)
 		case n < 12:
 			i = r.IntN(len(keyedStatements))
 			style = r.IntN(5)
@@ -189,9 +195,14 @@ func keyedLoads(t *testing.T, n int) map[string][]byte {
 	}
 
 	return map[string][]byte{
-		"key": bind(0, key), "request": bind(1, key, key), "sequence": bind(2, []byte("s"), key), "all": bind(3, key, key, []byte("s")),
-		"varchar": bind(4, key), "literals": simple(t, fmt.Sprintf("SELECT nextval('s', '%s');", key)),
-		"unnamed": encode(t, &pgproto3.Parse{Query: keyedStatements[0].sql}, &pgproto3.Bind{Parameters: [][]byte{key}}, execute, &pgproto3.Sync{}),
+		"key":      bind(0, key),
+		"request":  bind(1, key, key),
+		"sequence": bind(2, []byte("s"), key),
+		"all":      bind(3, key, key, []byte("s")),
+		"varchar":  bind(4, key),
+		"literals": simple(t, fmt.Sprintf("SELECT nextval('s', '%s');", key)),
+		"unnamed": encode(t, &pgproto3.Parse{Query: keyedStatements[0].sql},
+			&pgproto3.Bind{Parameters: [][]byte{key}}, execute, &pgproto3.Sync{}),
 	}
 }
 
@@ -201,7 +212,9 @@ type hookedBackend struct {
 	after func(owner uint64) error
 }
 
-func (b hookedBackend) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+func (b hookedBackend) StartAllocate(
+	ctx context.Context, owner uint64, calls []engine.KeyCall, wake func(),
+) (values.PendingKeys, error) {
 	p, err := b.Backend.StartAllocate(ctx, owner, calls, wake)
 	return hookedKeys{p, func() error { return b.after(owner) }}, err
 }
@@ -236,7 +249,8 @@ func connectHooked(t *testing.T, after func(d *session.Directory, owner uint64) 
 	gate.member = m
 	d := newDirectory(&config.Serve{}, m)
 	hooked := hookedBackend{m.backend, func(owner uint64) error { return after(d, owner) }}
-	c := connect(t, newServer(&cli.Serve, hooked, gate, map[string]string{}, d, newCapacity(&cli.Serve, logger), logger))
+	c := connect(t,
+		newServer(&cli.Serve, hooked, gate, map[string]string{}, d, newCapacity(&cli.Serve, logger), logger))
 	prepareKeyed(t, c)
 
 	return c
@@ -260,7 +274,10 @@ func TestLateCancelKeepsKeyedValue(t *testing.T) {
 		}
 	}
 
-	for _, sql := range []string{"SELECT 'INV-' || to_char(nextval('s', 'k', 'r'), 'FM0000')", "SELECT nextvals('s', ARRAY['a', 'b'])"} {
+	for _, sql := range []string{
+		"SELECT 'INV-' || to_char(nextval('s', 'k', 'r'), 'FM0000')",
+		"SELECT nextvals('s', ARRAY['a', 'b'])",
+	} {
 		got := c.ask(simple(t, sql), 1)
 		if !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
 			t.Errorf("%s: %q", sql, got)
@@ -286,12 +303,17 @@ func TestKeyMemory(t *testing.T) {
 		sql  string
 		full bool
 	}{
-		{fmt.Sprintf(load, 6000), true}, {fmt.Sprintf(load, 4000), false}, {fill, true},
-		{"SELECT nextval('s', repeat('x', 200) || 1)", false}, {"SELECT nextval('s', repeat('x', 200) || 1, repeat('r', 200))", true},
-		{"DELETE FROM sequence_keys WHERE key LIKE 'y%'", false}, {"SELECT nextval('s', 'new', 'request')", false},
+		{fmt.Sprintf(load, 6000), true},
+		{fmt.Sprintf(load, 4000), false},
+		{fill, true},
+		{"SELECT nextval('s', repeat('x', 200) || 1)", false},
+		{"SELECT nextval('s', repeat('x', 200) || 1, repeat('r', 200))", true},
+		{"DELETE FROM sequence_keys WHERE key LIKE 'y%'", false},
+		{"SELECT nextval('s', 'new', 'request')", false},
 	} {
 		got := c.ask(simple(t, step.sql), 1)
-		if bytes.Contains(got, []byte("ERROR")) != step.full || bytes.Contains(got, []byte("--key-memory")) != step.full {
+		if bytes.Contains(got, []byte("ERROR")) != step.full ||
+			bytes.Contains(got, []byte("--key-memory")) != step.full {
 			t.Fatalf("%s: %q", step.sql, got[max(0, len(got)-400):])
 		}
 		if usage, limit := m.node.KeyUsage(); usage.Bytes > limit || limit != 1<<20 {
@@ -320,7 +342,8 @@ func TestFullKeyMemory(t *testing.T) {
 		{"SELECT nextval('modest', repeat('y', 200) || g) FROM generate_series(1, 100) g", true},
 	} {
 		got := c.ask(simple(t, step.sql), 1)
-		if bytes.Contains(got, []byte("ERROR")) != step.full || bytes.Contains(got, []byte("--key-memory")) != step.full {
+		if bytes.Contains(got, []byte("ERROR")) != step.full ||
+			bytes.Contains(got, []byte("--key-memory")) != step.full {
 			t.Fatalf("%s: %q", step.sql, got[max(0, len(got)-400):])
 		}
 	}
@@ -341,7 +364,8 @@ func TestKeyMemoryDefaults(t *testing.T) {
 		keys := keyMemory(&x.cfg, x.usable)
 		beside := memoryBesideKeys(&x.cfg, x.usable)
 		if keys != x.keys || beside != x.beside {
-			t.Errorf("--key-memory %s with %d bytes: %d for keys, %d beside them", x.cfg.KeyMemory, x.usable, keys, beside)
+			t.Errorf("--key-memory %s with %d bytes: %d for keys, %d beside them",
+				x.cfg.KeyMemory, x.usable, keys, beside)
 		}
 	}
 }

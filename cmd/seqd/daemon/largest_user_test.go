@@ -15,7 +15,10 @@ import (
 // team returns a session that acts as a new role, which has a schema of its own.
 func (s *sqlServer) team(name string) *sqltest.Conn {
 	conn := s.connect("postgres")
-	answers(s.t, conn, []answer{{fmt.Sprintf("CREATE ROLE %s; CREATE SCHEMA AUTHORIZATION %[1]s; SET ROLE %[1]s; SELECT 1", name), "1"}})
+	answers(s.t, conn, []answer{{
+		fmt.Sprintf("CREATE ROLE %s; CREATE SCHEMA AUTHORIZATION %[1]s; SET ROLE %[1]s; SELECT 1", name),
+		"1",
+	}})
 	return conn
 }
 
@@ -27,7 +30,8 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 			return fmt.Sprintf("CREATE SEQUENCE IF NOT EXISTS s%d; COMMIT; SELECT nextvals('s%[1]d', array_agg(lpad(gen_random_uuid()::text, 230))) FROM generate_series(1, %d)", object, 4*kB)
 		},
 		"--table-memory": func(object, kB int) string {
-			return fmt.Sprintf("CREATE TABLE IF NOT EXISTS t%d (n int, filler text); %s", object, fill(fmt.Sprint("t", object), kB))
+			return fmt.Sprintf("CREATE TABLE IF NOT EXISTS t%d (n int, filler text); %s",
+				object, fill(fmt.Sprint("t", object), kB))
 		},
 		"--catalog-memory": func(_, kB int) string {
 			return fmt.Sprintf(`DO $$ DECLARE s text := gen_random_uuid(); BEGIN
@@ -97,13 +101,17 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 		name := fmt.Sprint("s", i) // A call of setval is a record, and so is the nextval after it.
 		answers(t, busy, []answer{
 			{"CREATE SEQUENCE " + name + " WITH (audit = blocks); SELECT 1", "1"},
-			{fmt.Sprintf("SELECT count(nextval('%s') + setval('%[1]s', 10 * g)) FROM generate_series(1, 250) g", name), "250"},
+			{fmt.Sprintf("SELECT count(nextval('%s') + setval('%[1]s', 10 * g)) FROM generate_series(1, 250) g", name),
+				"250"},
 			{fmt.Sprintf(who, name), "1"},
 		})
 	}
 
 	answers(t, busy, []answer{{fmt.Sprintf(who, "s0"), "0"}})
-	answers(t, quiet, []answer{{fmt.Sprintf(who, "s"), "1"}, {"COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 950_000) + "'; SELECT 1", "1"}})
+	answers(t, quiet, []answer{
+		{fmt.Sprintf(who, "s"), "1"},
+		{"COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 950_000) + "'; SELECT 1", "1"},
+	})
 	answers(t, busy, []answer{{fmt.Sprintf(who, "s0"), "0"}})
 	answers(t, quiet, []answer{{fmt.Sprintf(who, "s"), "1"}})
 
@@ -142,7 +150,8 @@ func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
 	}
 
 	e, _ := errors.AsType[*pgconn.PgError](err)
-	if sqltest.Code(err) != "53200" || !strings.Contains(e.Detail, "worker ID leases") || !strings.Contains(e.Hint, "seqd.free") {
+	if sqltest.Code(err) != "53200" || !strings.Contains(e.Detail, "worker ID leases") ||
+		!strings.Contains(e.Hint, "seqd.free") {
 		t.Fatalf("after %d copies: %#v", copies, err)
 	}
 

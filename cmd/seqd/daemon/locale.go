@@ -31,7 +31,8 @@ func emptyCluster(name string, logger *slog.Logger) func(context.Context) (*node
 func warnIfLocaleDiffers(name string, catalog *engine.Catalog, logger *slog.Logger) {
 	_, have := catalog.InitialLocale()
 	if want, _ := locale.Ctype(name); name != "" && !locale.Equal(want, have) {
-		logger.Warn("the configured locale is not the cluster's locale", "locale", name, "cluster_locale", cmp.Or(have, "C"),
+		logger.Warn("the configured locale is not the cluster's locale",
+			"locale", name, "cluster_locale", cmp.Or(have, "C"),
 			"hint", "the locale is set only when a cluster is created; to use it in a new database, run "+
 				"CREATE DATABASE name TEMPLATE template0 LC_CTYPE '"+cmp.Or(want, "C")+"'")
 	}

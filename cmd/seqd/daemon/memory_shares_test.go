@@ -53,7 +53,8 @@ func TestStoredDataFits(t *testing.T) {
 		{defaultMemoryOptions, 256 << 20, false},
 		{&config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 16 << 20}}, 256 << 20, true},
 		{&config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 512 << 20}}, 1 << 30, false},
-		{&config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 1<<62 - 1, CatalogMemory: 1<<62 - 1}}, 1 << 30, false},
+		{&config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 1<<62 - 1, CatalogMemory: 1<<62 - 1}},
+			1 << 30, false},
 	} {
 		if got := storedDataFits(x.cfg, x.memory); got != x.want {
 			t.Errorf("%d bytes of stored data in %d MiB: got %t", maxStoredData(x.cfg, x.memory), x.memory>>20, got)

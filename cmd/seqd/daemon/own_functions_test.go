@@ -24,7 +24,8 @@ func TestNextvalRange(t *testing.T) {
 		{"CREATE SEQUENCE c CACHE 5; SELECT nextval('c')", "1"},
 		{"SELECT * FROM seqd.nextval_range('c', 2)", "6 7"},
 		{"SELECT nextval('c'), seqd.nextval_range('c', 1), nextval('c')", "2 (8,8) 3"},
-		{"SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'; SELECT seqd.nextval_range('s', 10), nextval('s')", "(1003,1012) 1013"},
+		{"SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'; SELECT seqd.nextval_range('s', 10), nextval('s')",
+			"(1003,1012) 1013"},
 		{"BEGIN; CREATE SEQUENCE own; SELECT seqd.nextval_range('own', 7), nextval('own')", "(1,7) 8"},
 		{"ROLLBACK; CREATE TEMP SEQUENCE t; SELECT seqd.nextval_range('t', 7), nextval('t')", "(1,7) 8"},
 		{"SELECT seqd.nextval_range(NULL, 7)", ""},
@@ -40,7 +41,8 @@ func TestNextvalRange(t *testing.T) {
 
 // TestMisspelledOwnFunction checks that the error blames the function, although no catalog lists its schema.
 func TestMisspelledOwnFunction(t *testing.T) {
-	const near, list, casts = `Perhaps you meant to call the function "seqd.nextval_range".`, `run \df seqd.* in psql`, "explicit type casts"
+	const near, list, casts = `Perhaps you meant to call the function "seqd.nextval_range".`,
+		`run \df seqd.* in psql`, "explicit type casts"
 	conn := startSQL(t).connect("postgres")
 	for _, c := range []struct{ sql, code, hint string }{
 		{"SELECT seqd.nextval_rang('s', 1)", "42883", near},
@@ -91,7 +93,8 @@ func TestLeases(t *testing.T) {
 		{"SELECT number, token > 0 FROM seqd.lease('snowflake', interval '1 minute')", "1 t"},
 		{"SELECT number FROM seqd.lease('other', '30 s')", "0"},
 		{"BEGIN; SELECT number FROM seqd.lease('snowflake', '30 s')", "2"},
-		{"ROLLBACK; SELECT count(*), min(duration), max(remaining) > '50 s', min(role), min(address) FROM seqd.leases()", "4 00:00:30 t postgres 127.0.0.1"},
+		{"ROLLBACK; SELECT count(*), min(duration), max(remaining) > '50 s', min(role), min(address) FROM seqd.leases()",
+			"4 00:00:30 t postgres 127.0.0.1"},
 		{"SELECT seqd.renew(pool, number, token) FROM seqd.leases() WHERE number = 1", "t"},
 		{"SELECT seqd.renew('snowflake', 1, 7)", "55000"},
 		{"SELECT seqd.release(pool, number, token) FROM seqd.leases() WHERE number = 1", "t"},
@@ -122,7 +125,8 @@ func TestStatSequences(t *testing.T) {
 	answers(t, conn, []answer{
 		{"CREATE SEQUENCE quiet; SELECT count(*) FROM seqd.stat_sequences()", "1"},
 		{"CREATE TABLE orders (id serial, small smallint DEFAULT nextval('c')); ALTER SEQUENCE orders_id_seq AS bigint; SELECT 1", "1"},
-		{"SELECT setval('orders_id_seq', 2000000000); INSERT INTO orders DEFAULT VALUES RETURNING id, small", "2000000001 11"},
+		{"SELECT setval('orders_id_seq', 2000000000); INSERT INTO orders DEFAULT VALUES RETURNING id, small",
+			"2000000001 11"},
 		{row("last_value, used_percent, values_left, limited_by, ends_at, values_given, skipped", "orders_id_seq"),
 			"2000000001 93.13 147483646 orders.id integer  1 0"},
 		{row("limited_by, values_left, values_given, skipped, per_second > 0, last_role, last_address", "c"),
@@ -139,7 +143,8 @@ func TestStatSequences(t *testing.T) {
 
 	answers(t, conn, []answer{
 		{"CREATE ROLE joe; SET ROLE joe; " + row("last_value, values_given", "c"), " "},
-		{"RESET ROLE; GRANT SELECT ON SEQUENCE c TO joe; SET ROLE joe; " + row("last_value, values_given, last_role", "c"), "110 3 "},
+		{"RESET ROLE; GRANT SELECT ON SEQUENCE c TO joe; SET ROLE joe; " +
+			row("last_value, values_given, last_role", "c"), "110 3 "},
 		{"RESET ROLE; GRANT pg_monitor TO joe; SET ROLE joe; " + row("last_role", "c"), "postgres"},
 		{"RESET ROLE; CREATE TABLE plain (id serial); SELECT 1", "1"},
 		{"INSERT INTO plain DEFAULT VALUES; " + row("limited_by", "plain_id_seq"), "plain.id integer"},
@@ -162,8 +167,10 @@ func TestWho(t *testing.T) {
 	answers(t, conn, []answer{
 		{"CREATE SEQUENCE orders CACHE 5; SELECT 1", "1"},
 		{who("1"), "55000"},
-		{"SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'order=node audit=blocks'; SELECT label FROM pg_seclabels", "order=node audit=blocks"},
-		{"SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'audit=blocks'; SELECT label FROM pg_seclabels", "audit=blocks"},
+		{"SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'order=node audit=blocks'; SELECT label FROM pg_seclabels",
+			"order=node audit=blocks"},
+		{"SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'audit=blocks'; SELECT label FROM pg_seclabels",
+			"audit=blocks"},
 		{"SELECT nextval('orders')", "1"},
 		{who("1"), "given 1 5" + pid(conn)},
 		{who("6"), "not reached yet     "},
@@ -195,15 +202,21 @@ func TestWho(t *testing.T) {
 
 	const set = "skipped by setval or ALTER SEQUENCE"
 	answers(t, conn, []answer{
-		{"CREATE TABLE i (id serial, x int); SECURITY LABEL FOR seqd ON SEQUENCE i_id_seq IS 'audit=blocks'; SELECT 1", "1"},
+		{"CREATE TABLE i (id serial, x int); SECURITY LABEL FOR seqd ON SEQUENCE i_id_seq IS 'audit=blocks'; SELECT 1",
+			"1"},
 		{"INSERT INTO i (x) VALUES (1), (2); SELECT 1", "1"},
-		{"BEGIN; ALTER SEQUENCE i_id_seq CACHE 1; INSERT INTO i (x) VALUES (3), (4), (5); COMMIT; " + outcomes("i_id_seq", "4"), "given"},
-		{"BEGIN; TRUNCATE i RESTART IDENTITY; INSERT INTO i (x) SELECT generate_series(1, 9); COMMIT; " + outcomes("i_id_seq", "4"), "given, given"},
+		{"BEGIN; ALTER SEQUENCE i_id_seq CACHE 1; INSERT INTO i (x) VALUES (3), (4), (5); COMMIT; " +
+			outcomes("i_id_seq", "4"), "given"},
+		{"BEGIN; TRUNCATE i RESTART IDENTITY; INSERT INTO i (x) SELECT generate_series(1, 9); COMMIT; " +
+			outcomes("i_id_seq", "4"),
+			"given, given"},
 		{outcomes("i_id_seq", "9"), "given"},
 		{"SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'i_id_seq'", "0"},
 		{"SELECT setval('i_id_seq', 100); SELECT setval('i_id_seq', 9); SELECT nextval('i_id_seq')", "10"},
 		{outcomes("i_id_seq", "10"), set + ", given"},
-		{"BEGIN; ALTER SEQUENCE i_id_seq RESTART WITH 21; INSERT INTO i (x) VALUES (1), (2), (3); COMMIT; " + outcomes("i_id_seq", "23"), set + ", given"},
+		{"BEGIN; ALTER SEQUENCE i_id_seq RESTART WITH 21; INSERT INTO i (x) VALUES (1), (2), (3); COMMIT; " +
+			outcomes("i_id_seq", "23"),
+			set + ", given"},
 		{"SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'i_id_seq'", "101"}, // The values 10 to 100 and 11 to 20.
 		{"CREATE SEQUENCE laps INCREMENT 5 MINVALUE 1 MAXVALUE 12 CYCLE; SECURITY LABEL FOR seqd ON SEQUENCE laps IS 'audit=blocks'; SELECT 1", "1"},
 		{"SELECT max(nextval('laps')) FROM generate_series(1, 5)", "11"},

@@ -27,7 +27,8 @@ const privilegeFixture = `
 // ownPrivileges has the statements that test each object, and their results for privilegeRoles. "denied" stands for
 // 42501 (insufficient_privilege), and TOKEN for the token of the owner's lease.
 var ownPrivileges = []struct{ object, sql, want string }{
-	{"seqd.nextval_range", "SELECT last - first + 1 = 2^32 FROM seqd.nextval_range('s', 4294967296)", "denied t t denied t"},
+	{"seqd.nextval_range", "SELECT last - first + 1 = 2^32 FROM seqd.nextval_range('s', 4294967296)",
+		"denied t t denied t"},
 	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('s', 4294967297)", "denied t t denied t"},
 	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('s', 1::int8 << 54)", "denied denied t denied t"},
 	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('timed', 256 * 1000)", "denied t t denied t"},
@@ -39,11 +40,18 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.advance_shuffled", "SELECT seqd.advance_shuffled('mixed', '{}') > 0", "denied denied denied denied t"},
 	{"seqd.end_hold", "SELECT seqd.end_hold()", "denied denied denied denied denied"},
 	{"seqd.who", "SELECT count(*) FROM seqd.who('s', 1)", "denied denied denied denied 1"},
-	{"seqd.stat_sequences", "SELECT num_nonnulls(last_value, values_left, values_given) FROM seqd.stat_sequences() WHERE sequencename = 's'", "0 3 0 3 3"},
-	{"seqd.stat_sequences", "SELECT num_nonnulls(last_role, last_address) FROM seqd.stat_sequences() WHERE sequencename = 'mixed'", "0 0 0 0 0"}, // A superuser's session.
-	{"seqd.stat_keys", "SELECT num_nonnulls(keys, requests, bytes, key_offset) FROM seqd.stat_keys() WHERE sequencename = 's'", "0 4 0 4 4"},
+	{"seqd.stat_sequences",
+		"SELECT num_nonnulls(last_value, values_left, values_given) FROM seqd.stat_sequences() WHERE sequencename = 's'", "0 3 0 3 3"},
+	// A superuser's session.
+	{"seqd.stat_sequences",
+		"SELECT num_nonnulls(last_role, last_address) FROM seqd.stat_sequences() WHERE sequencename = 'mixed'",
+		"0 0 0 0 0"},
+	{"seqd.stat_keys",
+		"SELECT num_nonnulls(keys, requests, bytes, key_offset) FROM seqd.stat_keys() WHERE sequencename = 's'",
+		"0 4 0 4 4"},
 	// The view shows only what the public catalogs and the error of nextval show.
-	{"seqd.suspended_sequences", "SELECT string_agg(sequencename, ',') FROM seqd.suspended_sequences", "lost lost lost lost lost"},
+	{"seqd.suspended_sequences", "SELECT string_agg(sequencename, ',') FROM seqd.suspended_sequences",
+		"lost lost lost lost lost"},
 	{"seqd.suspended_sequences", "SELECT count(*) FROM seqd.suspended_sequences()", "1 1 1 1 1"},
 	{"seqd.resume", "SELECT seqd.resume('lost')", "denied denied denied denied t"},
 	{"seqd.resume_keys", "SELECT seqd.resume_keys('lost', 5)", "denied denied denied denied t"},
@@ -51,7 +59,8 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.restored", "SHOW seqd.restored", "off off off off off"},
 	{"seqd.restored", "SELECT set_config('seqd.restored', 'on', true)", "55P02 55P02 55P02 55P02 55P02"},
 
-	{"seqd.leases", "SELECT num_nonnulls(token, address) || role FROM seqd.leases()", "0owner 0owner 0owner 0owner 2owner"},
+	{"seqd.leases", "SELECT num_nonnulls(token, address) || role FROM seqd.leases()",
+		"0owner 0owner 0owner 0owner 2owner"},
 	{"seqd.ended_leases", "SELECT count(*) FROM seqd.ended_leases()", "0 0 0 0 0"},
 	{"seqd.free", "SELECT seqd.free('p', 0, TOKEN)", "denied denied denied denied denied"},
 	{"seqd.lease", "SELECT number FROM seqd.lease('p', '1 hour')", "1 2 3 4 5"},
@@ -67,7 +76,8 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"sequence_keys", "INSERT INTO sequence_keys VALUES ('s', 'k', 1000000); SELECT 1", "denied denied 1 denied 1"},
 	{"sequence_keys", "WITH d AS (DELETE FROM sequence_keys RETURNING 1) SELECT count(*) FROM d", "0 0 0 denied 1"},
 	{"sequence_requests", "SELECT count(*) FROM sequence_requests", "0 0 0 1 1"},
-	{"sequence_requests", "INSERT INTO sequence_requests VALUES ('s', 'k', 'q', 1000000); SELECT 1", "denied denied 1 denied 1"},
+	{"sequence_requests", "INSERT INTO sequence_requests VALUES ('s', 'k', 'q', 1000000); SELECT 1",
+		"denied denied 1 denied 1"},
 }
 
 // TestOwnPrivileges runs every function, view and table of seqd and seqd_keys as each of privilegeRoles. It fails if one of
@@ -114,7 +124,8 @@ func TestOwnPrivileges(t *testing.T) {
 func TestRangeNearTheClock(t *testing.T) {
 	answers(t, startSQL(t).connect("postgres"), []answer{
 		{"CREATE ROLE joe; CREATE SEQUENCE e WITH (values = time, shift = 8); GRANT USAGE ON e TO joe; SELECT 1", "1"},
-		{"BEGIN; ALTER SEQUENCE e RESTART; SET LOCAL ROLE joe; SELECT last > 0 FROM seqd.nextval_range('e', 5000)", "t"},
+		{"BEGIN; ALTER SEQUENCE e RESTART; SET LOCAL ROLE joe; SELECT last > 0 FROM seqd.nextval_range('e', 5000)",
+			"t"},
 		{"SELECT seqd.nextval_range('e', 256 * 61000)", "42501"},
 		// A sequence that is already far ahead still returns values and small ranges.
 		{"ROLLBACK; SELECT seqd.advance('e', seqd.value_at('e', now() + interval '1 year')) > 0", "t"},
@@ -153,7 +164,8 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 	conn.Exec("CREATE ROLE a; CREATE ROLE b; CREATE ROLE c LOGIN; CREATE ROLE member IN ROLE a")
 
 	lease := func(role string) string {
-		token := conn.Rows("SET ROLE " + role + "; SELECT number || ', ' || token FROM seqd.lease('p', '1 hour')").First()
+		token := conn.Rows("SET ROLE " + role +
+			"; SELECT number || ', ' || token FROM seqd.lease('p', '1 hour')").First()
 		return "SELECT seqd.renew('p', " + token + ")"
 	}
 
@@ -188,7 +200,9 @@ func TestSuperuserRevokesALease(t *testing.T) {
 		"GRANT worker TO postgres; REASSIGN OWNED BY worker TO postgres"} {
 		pool := fmt.Sprintf("'p%d'", i)
 		lease := " FROM seqd.lease(" + pool + ", '1 hour')"
-		args := "(" + pool + ", 0, " + conn.Rows("DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease).First() + ")"
+		args := "(" + pool + ", 0, " +
+			conn.Rows("DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease).First() +
+			")"
 
 		answers(t, conn, []answer{
 			{"RESET ROLE; " + retire + "; SELECT 1", "1"},
@@ -198,7 +212,9 @@ func TestSuperuserRevokesALease(t *testing.T) {
 			{"SELECT seqd.renew" + args, "55000"},
 			{"SELECT number, seqd.release(" + pool + ", number, token)" + lease, "1 t"},
 			{"SELECT number" + lease, "1"},
-			{"SELECT pool = " + pool + ", number, duration, remaining > duration, address, revoked FROM seqd.ended_leases()", "t 0 01:00:00 t 127.0.0.1 t"},
+			{"SELECT pool = " + pool +
+				", number, duration, remaining > duration, address, revoked FROM seqd.ended_leases()",
+				"t 0 01:00:00 t 127.0.0.1 t"},
 			{"SET ROLE pg_signal_backend; SELECT number, num_nonnulls(token, address) FROM seqd.ended_leases()", "0 0"},
 			{"RESET ROLE; BEGIN READ ONLY; SELECT seqd.free" + args, "25006"},
 			{"ROLLBACK; RESET ROLE; SELECT seqd.free(pool, number, token) FROM seqd.ended_leases()", "t"},
@@ -235,7 +251,8 @@ func TestLeaseSurvivesRotation(t *testing.T) {
 			pool := fmt.Sprintf("'p%d'", i)
 			lease := "FROM seqd.lease(" + pool + ", '1 hour')"
 			where := " FROM seqd.leases() WHERE pool = " + pool
-			args := "(" + pool + ", 0, " + conn.For(t).Rows("RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease).First() + ")"
+			args := "(" + pool + ", 0, " +
+				conn.For(t).Rows("RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease).First() + ")"
 
 			answers(t, conn, []answer{
 				{"RESET ROLE; " + c.retire + "; SELECT 1", "1"},
@@ -255,9 +272,19 @@ func TestLeaseSurvivesRotation(t *testing.T) {
 func TestGrantOnOwnSchema(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
-	for _, target := range []string{"SCHEMA seqd", "SCHEMA public, seqd", "ALL FUNCTIONS IN SCHEMA seqd", "ALL TABLES IN SCHEMA seqd",
-		"FUNCTION seqd.release(text, bigint, bigint)", "ROUTINE postgres.seqd.lease", "seqd.suspended_sequences"} {
-		answers(t, conn, []answer{{"REVOKE ALL ON " + target + " FROM PUBLIC", "0A000"}, {"GRANT ALL ON " + target + " TO PUBLIC", "0A000"}})
+	for _, target := range []string{
+		"SCHEMA seqd",
+		"SCHEMA public, seqd",
+		"ALL FUNCTIONS IN SCHEMA seqd",
+		"ALL TABLES IN SCHEMA seqd",
+		"FUNCTION seqd.release(text, bigint, bigint)",
+		"ROUTINE postgres.seqd.lease",
+		"seqd.suspended_sequences",
+	} {
+		answers(t, conn, []answer{
+			{"REVOKE ALL ON " + target + " FROM PUBLIC", "0A000"},
+			{"GRANT ALL ON " + target + " TO PUBLIC", "0A000"},
+		})
 	}
 
 	answers(t, conn, []answer{

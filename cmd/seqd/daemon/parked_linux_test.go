@@ -70,7 +70,10 @@ func connectSocket(t *testing.T, srv *server.Server) (c *wireClient, socket net.
 		}
 	}()
 
-	greeting := c.ask(encode(t, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "postgres"}}), 1)
+	greeting := c.ask(encode(t, &pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersionNumber,
+		Parameters:      map[string]string{"user": "postgres"},
+	}), 1)
 	_, key, _ := bytes.Cut(greeting, []byte("K\x00\x00\x00\x0c"))
 	return c, socket, int32(binary.BigEndian.Uint32(key))
 }
@@ -115,7 +118,9 @@ func (b *heldBackend) divert(wake func()) func() {
 	return func() { b.started <- wake }
 }
 
-func (b *heldBackend) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+func (b *heldBackend) StartAllocate(
+	ctx context.Context, owner uint64, calls []engine.KeyCall, wake func(),
+) (values.PendingKeys, error) {
 	p, err := b.Backend.StartAllocate(ctx, owner, calls, b.divert(wake))
 	return heldKeys{p, b}, err
 }
@@ -142,7 +147,9 @@ type heldSequence struct {
 	b *heldBackend
 }
 
-func (s heldSequence) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+func (s heldSequence) StartBlock(
+	ctx context.Context, owner, n uint64, wake func(),
+) (sequence.Block, uint64, values.PendingBlock, error) {
 	return s.Handle.StartBlock(ctx, owner, n, s.b.divert(wake))
 }
 
@@ -173,8 +180,13 @@ func parkClient(t *testing.T, sql string) *parkedClient {
 	}
 
 	gate.member = m
-	p := &parkedClient{backend: &heldBackend{Backend: m.backend, started: make(chan func(), 1)}, directory: newDirectory(&config.Serve{}, m), request: simple(t, sql)}
-	srv := newServer(&cli.Serve, p.backend, gate, map[string]string{}, p.directory, newCapacity(&cli.Serve, logger), logger)
+	p := &parkedClient{
+		backend:   &heldBackend{Backend: m.backend, started: make(chan func(), 1)},
+		directory: newDirectory(&config.Serve{}, m),
+		request:   simple(t, sql),
+	}
+	srv := newServer(&cli.Serve, p.backend, gate, map[string]string{}, p.directory,
+		newCapacity(&cli.Serve, logger), logger)
 	p.other = connect(t, srv)
 	p.other.ask(simple(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), 1)
 	p.wireClient, p.socket, p.pid = connectSocket(t, srv)
@@ -198,7 +210,8 @@ func parkClient(t *testing.T, sql string) *parkedClient {
 
 // awaitActivity waits until pg_stat_activity shows the given state and query for the client, or "none".
 func (p *parkedClient) awaitActivity(want string) {
-	query := simple(p.t, fmt.Sprintf("SELECT coalesce(max(state || ': ' || query), 'none') FROM pg_stat_activity WHERE pid = %d", p.pid))
+	query := simple(p.t,
+		fmt.Sprintf("SELECT coalesce(max(state || ': ' || query), 'none') FROM pg_stat_activity WHERE pid = %d", p.pid))
 	for !bytes.Contains(p.other.ask(query, 1), []byte(want)) {
 		time.Sleep(time.Millisecond)
 	}

@@ -76,7 +76,8 @@ func readyLine(cfg *config.Serve, listeners server.Listeners, socketDir string) 
 		data = "socket in " + socketDir + ", " + data
 	}
 
-	return fmt.Sprintf("seqd %s ready: listening on %s, %s; try: %s", cfg.Version, listeners, data, psql(cfg, listeners))
+	return fmt.Sprintf("seqd %s ready: listening on %s, %s; try: %s",
+		cfg.Version, listeners, data, psql(cfg, listeners))
 }
 
 // psql returns a psql command that connects to this server from the same machine.

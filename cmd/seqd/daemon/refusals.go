@@ -38,7 +38,10 @@ func (r *refusals) at(port string) func(string, error) {
 				Kind:  audit.AccessRefused,
 				Actor: audit.Actor{Address: address},
 				Details: []slog.Attr{
-					slog.String("port", port), slog.String("system_user", who), slog.Int("times", times), slog.String("error", why.Error()),
+					slog.String("port", port),
+					slog.String("system_user", who),
+					slog.Int("times", times),
+					slog.String("error", why.Error()),
 				},
 			})
 		}

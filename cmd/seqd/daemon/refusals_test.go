@@ -39,7 +39,12 @@ func TestRefusalsDoNotFlood(t *testing.T) {
 		t.Fatalf("%d lines", len(told))
 	}
 
-	for i, want := range [][3]string{{"cluster", "123456", "1"}, {"admin", "123456", "1"}, {"cluster", "123457", "1"}, {"cluster", "123456", strconv.Itoa(1000)}} {
+	for i, want := range [][3]string{
+		{"cluster", "123456", "1"},
+		{"admin", "123456", "1"},
+		{"cluster", "123457", "1"},
+		{"cluster", "123456", strconv.Itoa(1000)},
+	} {
 		d := told[i].Details
 		got := [3]string{d[0].Value.String(), d[1].Value.String(), d[2].Value.String()}
 		if got != want || told[i].Address != "127.0.0.1" {

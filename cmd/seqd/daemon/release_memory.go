@@ -26,10 +26,19 @@ type heapSample struct {
 }
 
 func sampleHeap() heapSample {
-	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/cycles/automatic:gc-cycles"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/free:bytes"}}
+	s := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/cycles/automatic:gc-cycles"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+	}
 	metrics.Read(s)
-	return heapSample{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64() + s[4].Value.Uint64()}
+	return heapSample{
+		s[0].Value.Uint64(),
+		s[1].Value.Uint64(),
+		s[2].Value.Uint64() + s[3].Value.Uint64() + s[4].Value.Uint64(),
+	}
 }
 
 // releaser returns memory to the OS after a burst of allocations. It forces at most one garbage collection for each

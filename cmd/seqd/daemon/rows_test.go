@@ -38,7 +38,8 @@ func (c *keyed) query(sql string) {
 
 // run executes the prepared statement with a key.
 func (c *keyed) run(name string, key int) {
-	got := c.ask(encode(c.t, &pgproto3.Bind{PreparedStatement: name, Parameters: [][]byte{[]byte(strconv.Itoa(key))}}, &pgproto3.Execute{}, &pgproto3.Sync{}), 1)
+	got := c.ask(encode(c.t, &pgproto3.Bind{PreparedStatement: name, Parameters: [][]byte{[]byte(strconv.Itoa(key))}},
+		&pgproto3.Execute{}, &pgproto3.Sync{}), 1)
 	if bytes.Contains(got, []byte("SERROR")) {
 		c.t.Fatalf("%s of %d: %q", name, key, got)
 	}

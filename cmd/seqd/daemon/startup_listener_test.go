@@ -20,7 +20,10 @@ import (
 // TestStartupListener checks that clients and systemd learn what the node is waiting for, and that the listener is
 // usable again afterward.
 func TestStartupListener(t *testing.T) {
-	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(ports.SocketDir(t), "notify"), Net: "unixgram"})
+	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{
+		Name: filepath.Join(ports.SocketDir(t), "notify"),
+		Net:  "unixgram",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +51,8 @@ func TestStartupListener(t *testing.T) {
 
 	_, err = pgx.Connect(ctx, "postgres://postgres@"+listener.Addr().String()+"/postgres?sslmode=prefer")
 	var refusal *pgconn.PgError
-	if !errors.As(err, &refusal) || refusal.Code != "57P03" || !strings.HasSuffix(refusal.Message, "starting up: it looks for b") {
+	if !errors.As(err, &refusal) || refusal.Code != "57P03" ||
+		!strings.HasSuffix(refusal.Message, "starting up: it looks for b") {
 		t.Errorf("got %v, want 57P03 (cannot_connect_now) with the startup status", err)
 	}
 	if err := l.close(); err != nil {

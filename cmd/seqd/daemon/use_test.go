@@ -13,11 +13,14 @@ func TestStatSequencesAtTheEdges(t *testing.T) {
 	answers(t, startSQL(t).connect("postgres"), []answer{
 		{"CREATE SEQUENCE far CACHE 5; CREATE SEQUENCE s MAXVALUE 100; CREATE SEQUENCE n; SELECT 1", "1"},
 		{"SELECT nextval('far'), nextval('s'), nextval('n')", "1 1 1"},
-		{"DISCARD SEQUENCES;" + far + far + row("skipped, skipped_by_setval", "far"), "9223372036854775807 9223372036854775807"},
+		{"DISCARD SEQUENCES;" + far + far + row("skipped, skipped_by_setval", "far"),
+			"9223372036854775807 9223372036854775807"},
 		{"SELECT setval('s', 95, false)" + row("values_left", "s"), "6"},
 		{"SELECT setval('s', 5)" + row("values_left", "s"), "95"},
-		{"CREATE TABLE wide (a numeric DEFAULT nextval('n'), b numeric(19) DEFAULT nextval('n'))" + row("limited_by", "n"), "MAXVALUE"},
-		{"CREATE TABLE t (id numeric(5,2) DEFAULT nextval('n'))" + row("limited_by, values_left", "n"), "t.id numeric(5,2) 998"},
+		{"CREATE TABLE wide (a numeric DEFAULT nextval('n'), b numeric(19) DEFAULT nextval('n'))" +
+			row("limited_by", "n"), "MAXVALUE"},
+		{"CREATE TABLE t (id numeric(5,2) DEFAULT nextval('n'))" + row("limited_by, values_left", "n"),
+			"t.id numeric(5,2) 998"},
 	})
 }
 

@@ -181,7 +181,9 @@ func (t *Target) Become() {
 func (t *Target) assume(setGroup, setUser func(int) error) bool {
 	err := t.setIdentity(setGroup, setUser)
 	if err != nil {
-		fmt.Fprintf(t.notes, "seqd: warning: cannot switch to user %s, who owns %s (%v); new files will belong to root\n", t.User(), t.dir, err)
+		fmt.Fprintf(t.notes,
+			"seqd: warning: cannot switch to user %s, who owns %s (%v); new files will belong to root\n",
+			t.User(), t.dir, err)
 	} else {
 		fmt.Fprintf(t.notes, "seqd: writing files as user %s, who owns %s\n", t.User(), t.dir)
 	}

@@ -24,7 +24,8 @@ func directories(t *testing.T) (roots, others string) {
 
 	roots = t.TempDir()
 	others = filepath.Join(roots, "other")
-	must.OK(t, errors.Join(os.Chmod(filepath.Dir(roots), 0o755), os.Chmod(roots, 0o755), os.Mkdir(others, 0o700), os.Chown(others, other, 0)))
+	must.OK(t, errors.Join(os.Chmod(filepath.Dir(roots), 0o755), os.Chmod(roots, 0o755),
+		os.Mkdir(others, 0o700), os.Chown(others, other, 0)))
 	return roots, others
 }
 
@@ -35,7 +36,8 @@ func write(path string) error {
 	}
 
 	return target.Do(func() error {
-		return errors.Join(os.MkdirAll(filepath.Dir(target.Path), 0o700), os.WriteFile(target.Path, []byte("new"), 0o600))
+		return errors.Join(os.MkdirAll(filepath.Dir(target.Path), 0o700),
+			os.WriteFile(target.Path, []byte("new"), 0o600))
 	})
 }
 
@@ -43,7 +45,9 @@ func TestNewFilesBelongToTheOwner(t *testing.T) {
 	roots, others := directories(t)
 	must.OK(t, os.Symlink("other", filepath.Join(roots, "link")))
 
-	for path, want := range map[string]int{others + "/a": other, others + "/missing/b": other, roots + "/link/c": other, roots + "/d": 0} {
+	for path, want := range map[string]int{
+		others + "/a": other, others + "/missing/b": other, roots + "/link/c": other, roots + "/d": 0,
+	} {
 		must.OK(t, write(path))
 		info, err := os.Stat(path)
 		must.OK(t, err)
@@ -63,7 +67,8 @@ func TestSymlinksCannotEscapeDirectory(t *testing.T) {
 	must.OK(t, os.WriteFile(secret, []byte("old"), 0o660))
 
 	for name, to := range map[string]string{"file": secret, "dir": "..", "dangling": roots + "/new"} {
-		must.OK(t, errors.Join(os.Symlink(to, filepath.Join(others, name)), os.Lchown(filepath.Join(others, name), other, other)))
+		must.OK(t, errors.Join(os.Symlink(to, filepath.Join(others, name)),
+			os.Lchown(filepath.Join(others, name), other, other)))
 	}
 
 	for _, name := range []string{"file", "dir/secret", "dangling"} {

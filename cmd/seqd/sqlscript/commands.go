@@ -29,7 +29,8 @@ func (s *Session) command(ctx context.Context, st statement, script *scanner) er
 	case name == `\gexec` && st.sql != "" && !st.copyIn:
 		return s.executeResults(ctx, st.sql)
 	case st.sql != "":
-		return fmt.Errorf("the psql command %s is not supported inside a statement; check for a missing semicolon", shown(name, st.sql))
+		return fmt.Errorf("the psql command %s is not supported inside a statement; check for a missing semicolon",
+			shown(name, st.sql))
 	case name == `\c`, name == `\connect`:
 		return s.connect(ctx, args)
 	case (name == `\i` || name == `\include`) && len(args) == 1:

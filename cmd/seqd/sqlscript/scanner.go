@@ -108,7 +108,8 @@ func (s *scanner) next() (statement, error) {
 			return l.result(), nil
 		}
 
-		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") && hiddenLine.MatchString(s.rest) {
+		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") &&
+			hiddenLine.MatchString(s.rest) {
 			return statement{}, errLineEnds
 		}
 
@@ -251,7 +252,8 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 				d.err = io.EOF
 			} else if d.err == io.EOF && d.strict {
 				d.err = cmp.Or(d.warning, errTruncated)
-			} else if rows, after, ok := strings.Cut(d.rest, "\r\\.\r"); strings.HasPrefix(d.rest, "\\.\r") || strings.TrimSpace(after) != "" {
+			} else if rows, after, ok := strings.Cut(d.rest, "\r\\.\r"); strings.HasPrefix(d.rest, "\\.\r") ||
+				strings.TrimSpace(after) != "" {
 				d.rest, d.err = "", errLineEnds // The server would ignore everything after the marker.
 			} else if ok {
 				d.rest = rows + "\r"

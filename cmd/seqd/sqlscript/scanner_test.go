@@ -23,7 +23,8 @@ func TestScanner(t *testing.T) {
 		{"begin; end;", []string{"1:begin;||", "1:end;||"}},
 		{"CREATE OR REPLACE FUNCTION f() BEGIN ATOMIC select case a end; b; END; c",
 			[]string{"1:CREATE OR REPLACE FUNCTION f() BEGIN ATOMIC select case a end; b; END;||", "1:c||"}},
-		{"COPY t (a) FROM stdin;\r\n';\r\n\\N\r\n\\.\r\nb", []string{"1:COPY t (a) FROM stdin;||';\r\n\\N\r\n", "5:b||"}},
+		{"COPY t (a) FROM stdin;\r\n';\r\n\\N\r\n\\.\r\nb",
+			[]string{"1:COPY t (a) FROM stdin;||';\r\n\\N\r\n", "5:b||"}},
 		{"copy t from stdin; b;\n1", []string{"1:copy t from stdin;||1", "2:b;||"}},
 		{"copy (select from stdin) to stdout;\nb", []string{"1:copy (select from stdin) to stdout;||", "2:b||"}},
 		{"-- x\ra;\r\\echo b\r-- y\rc -- z\r;\r", []string{"1:a;||", `0:|\echo b|`, "1:c -- z\r;||"}},
@@ -62,7 +63,8 @@ func TestScanner(t *testing.T) {
 }
 
 func TestScannerRejects(t *testing.T) {
-	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00", "\xfe\xff\x00-\x00-", "-- x\u2028a;", "-- x\f-- y\f\f a", "copy t from stdin;\r1\r\\.\ra;"} {
+	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00", "\xfe\xff\x00-\x00-",
+		"-- x\u2028a;", "-- x\f-- y\f\f a", "copy t from stdin;\r1\r\\.\ra;"} {
 		if _, err := newScanner(strings.NewReader(script)).next(); err == nil || err == io.EOF {
 			t.Errorf("%q: got %v, want an error", script, err)
 		}
@@ -83,8 +85,11 @@ func TestHiddenStatementsAreRejected(t *testing.T) {
 
 func TestInvisibleCharactersInNames(t *testing.T) {
 	for script, warns := range map[string]bool{
-		"create sequence orders\u200b;": true, "create sequence orders\u00a0;": true, "create table t (\u00a0id int);": true,
-		"\ufeffcreate sequence café;\r\n": false, "create sequence \"a\u00a0b\";": false,
+		"create sequence orders\u200b;":                        true,
+		"create sequence orders\u00a0;":                        true,
+		"create table t (\u00a0id int);":                       true,
+		"\ufeffcreate sequence café;\r\n":                      false,
+		"create sequence \"a\u00a0b\";":                        false,
 		"select /*\u00a0*/ 'a\u00a0b', $$\u200b$$ --\u00a0\n;": false,
 	} {
 		if st, err := newScanner(strings.NewReader(script)).next(); err != nil || (st.warning != nil) != warns {

@@ -21,7 +21,8 @@ func CheckBounds(s Sequence, calls []Call) (found Violations) {
 	for _, c := range only(calls, Next) {
 		switch {
 		case min(c.First, c.Last) < s.Min || max(c.First, c.Last) > s.Max:
-			found = append(found, s.violation(OutOfBounds, fmt.Sprintf("%s, but the range is %d to %d", c.result(), s.Min, s.Max), c))
+			found = append(found,
+				s.violation(OutOfBounds, fmt.Sprintf("%s, but the range is %d to %d", c.result(), s.Min, s.Max), c))
 		case !s.reaches(c.First, c.Last) || (!s.Resets && !s.reaches(s.Start, c.First)):
 			detail := fmt.Sprintf("%s, but START is %d and INCREMENT is %d", c.result(), s.Start, s.Increment)
 			found = append(found, s.violation(OutOfBounds, detail, c))
@@ -38,7 +39,8 @@ func CheckUnique(s Sequence, calls []Call) (found Violations) {
 		var furthest *Call
 		for _, c := range sorted(list, func(c *Call) int64 { return s.rank(c.First) }) {
 			if furthest != nil && s.rank(c.First) <= s.rank(furthest.Last) {
-				found = append(found, s.violation(Duplicate, fmt.Sprintf("%d was returned twice", c.First), furthest, c))
+				found = append(found,
+					s.violation(Duplicate, fmt.Sprintf("%d was returned twice", c.First), furthest, c))
 			}
 			if furthest == nil || s.rank(c.Last) > s.rank(furthest.Last) {
 				furthest = c
@@ -74,7 +76,8 @@ func CheckOrder(s Sequence, calls []Call) (found Violations) {
 
 	for _, session := range groups(list, func(c *Call) int { return c.Session }) {
 		if session[0].Session != 0 {
-			s.sweep(session, session, func(c *Call) (begin, end time.Duration) { return c.Begin, c.Begin }, s.last, report)
+			s.sweep(session, session, func(c *Call) (begin, end time.Duration) { return c.Begin, c.Begin },
+				s.last, report)
 		}
 	}
 
@@ -86,7 +89,9 @@ func CheckOrder(s Sequence, calls []Call) (found Violations) {
 	case s.Cache <= 1:
 		s.sweep(list, list, realTime, s.last, report)
 	case !s.PerNode:
-		s.sweep(list, list, func(c *Call) (begin, end time.Duration) { return time.Duration(c.Run), time.Duration(c.Run) }, s.last, report)
+		s.sweep(list, list, func(c *Call) (begin, end time.Duration) {
+			return time.Duration(c.Run), time.Duration(c.Run)
+		}, s.last, report)
 	}
 
 	return found
@@ -106,7 +111,8 @@ func CheckStale(s Sequence, calls []Call) (found Violations) {
 	}
 
 	s.sweep(only(calls, Set, Advance, Drop), only(calls, Next), realTime, invalidated, func(earlier, c *Call) {
-		found = append(found, s.violation(Stale, fmt.Sprintf("%s came after %s", c.result(), earlier.result()), earlier, c))
+		found = append(found,
+			s.violation(Stale, fmt.Sprintf("%s came after %s", c.result(), earlier.result()), earlier, c))
 	})
 
 	return found
@@ -123,7 +129,8 @@ func CheckCounter(name string, calls []Call) Violations {
 		missing := c.First - int64(sort.Search(len(values), func(i int) bool { return values[i].First > c.First }))
 		possible := sort.Search(len(unanswered), func(i int) bool { return unanswered[i].Begin > c.End })
 		if missing > int64(possible) {
-			detail := fmt.Sprintf("%d missing values up to %d, but only %d unanswered calls", missing, c.First, possible)
+			detail := fmt.Sprintf("%d missing values up to %d, but only %d unanswered calls",
+				missing, c.First, possible)
 			return append(found, s.violation(Gap, detail, c)) // All greater values would report the same gap.
 		}
 	}

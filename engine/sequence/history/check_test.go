@@ -70,12 +70,15 @@ func TestCheck(t *testing.T) {
 		want  string
 	}{
 		{"in order, with a gap", up, []Call{next(1, 1), next(3, 2).to(9), next(5, 34)}, ""},
-		{"descending to the smallest bigint", down, []Call{next(1, -1), next(3, -4).to(-10), next(5, math.MinInt64+1)}, ""},
+		{"descending to the smallest bigint", down,
+			[]Call{next(1, -1), next(3, -4).to(-10), next(5, math.MinInt64+1)}, ""},
 
-		{"above the maximum", up, []Call{next(1, 999).to(1001)}, "out of bounds: values 999 to 1001, but the range is 1 to 1000"},
+		{"above the maximum", up, []Call{next(1, 999).to(1001)},
+			"out of bounds: values 999 to 1001, but the range is 1 to 1000"},
 		{"below the minimum", resetting, []Call{next(1, 0)}, "out of bounds: value 0, but the range is"},
 		{"before the start", down, []Call{next(1, 0)}, "out of bounds: value 0, but START is -1"},
-		{"between two increments", down, []Call{next(1, -2)}, "out of bounds: value -2, but START is -1 and INCREMENT is -3"},
+		{"between two increments", down, []Call{next(1, -2)},
+			"out of bounds: value -2, but START is -1 and INCREMENT is -3"},
 		{"any value after a reset", resetting, []Call{next(1, 2).to(6)}, ""},
 		{"block with half an increment", resetting, []Call{next(1, 2).to(5)}, "out of bounds"},
 		{"reversed block", up, []Call{next(1, 5).to(4)}, "out of bounds"},
@@ -88,24 +91,29 @@ func TestCheck(t *testing.T) {
 
 		{"concurrent calls", up, []Call{next(1, 7), next(2, 5)}, ""},
 		{"lower value", up, []Call{next(1, 7), next(3, 5)}, "out of order: value 5 came after value 7"},
-		{"higher value, descending", down, []Call{next(1, -7), next(3, -4)}, "out of order: value -4 came after value -7"},
+		{"higher value, descending", down, []Call{next(1, -7), next(3, -4)},
+			"out of order: value -4 came after value -7"},
 		{"earlier epoch", resetting, []Call{next(1, 5).epoch(1), next(3, 7)}, "out of order"},
 		{"lower value in a pipeline", up, []Call{next(1, 7).session(1), next(2, 5).session(1)}, "out of order"},
 		{"lower value from another session's cache", cached, []Call{next(1, 11).session(1), next(3, 5).session(2)}, ""},
-		{"lower value from the same cache", cached, []Call{next(1, 7).session(1), next(3, 5).session(1)}, "out of order"},
+		{"lower value from the same cache", cached, []Call{next(1, 7).session(1), next(3, 5).session(1)},
+			"out of order"},
 		{"lower value after a restart", cached, []Call{next(1, 11), next(3, 5).run(1)}, "out of order"},
 		{"lower value on another node", perNode, []Call{next(1, 7), next(3, 5).node(1).run(1)}, ""},
 		{"lower value on the same node", perNode, []Call{next(1, 7), next(3, 5)}, "out of order"},
 		{"reads", up, []Call{at(1, Read, 1).uncalled(), next(3, 1), at(5, Read, 1), at(7, Read, 1)}, ""},
-		{"read inside a block", up, []Call{next(1, 1).to(9), at(3, Read, 8)}, "position 8 came after values 1 to 9, so a value would"},
+		{"read inside a block", up, []Call{next(1, 1).to(9), at(3, Read, 8)},
+			"position 8 came after values 1 to 9, so a value would"},
 		{"value that a read has shown", up, []Call{at(1, Read, 5), next(3, 5)}, "out of order"},
 		{"value below a setval", up, []Call{at(1, Set, 7).epoch(1), next(3, 5).epoch(1)}, "out of order"},
 
 		{"cached value during a setval", cached, []Call{at(1, Set, 1).epoch(1), next(2, 5)}, ""},
-		{"cached value after a setval", cached, []Call{at(1, Set, 1).epoch(1), next(3, 5)}, "stale value: value 5 came after setval"},
+		{"cached value after a setval", cached, []Call{at(1, Set, 1).epoch(1), next(3, 5)},
+			"stale value: value 5 came after setval"},
 		{"value above an advance", perNode, []Call{at(1, Advance, 5), next(3, 6).node(1)}, ""},
 		{"value of an advance", perNode, []Call{at(1, Advance, 5), next(3, 5).node(1)}, "stale value"},
-		{"value after a drop", up, []Call{at(1, Drop, 0), next(3, 5)}, "stale value: value 5 came after the sequence was dropped"},
+		{"value after a drop", up, []Call{at(1, Drop, 0), next(3, 5)},
+			"stale value: value 5 came after the sequence was dropped"},
 	} {
 		expect(t, tt.name, Check(tt.seq, tt.calls), tt.want)
 	}
@@ -174,7 +182,8 @@ func TestErrNamesBothCalls(t *testing.T) {
 		"\tvalue 7 in epoch 0: session 3, node 2, run 1, from 1ns to 2ns\n\tmy record\n"
 
 	err := CheckOrder(up, r.Calls()).Err()
-	if err == nil || !strings.HasPrefix(err.Error(), first) || !strings.HasSuffix(err.Error(), "\nand 2 more violations") {
+	if err == nil || !strings.HasPrefix(err.Error(), first) ||
+		!strings.HasSuffix(err.Error(), "\nand 2 more violations") {
 		t.Errorf("got %v\nwant %s...\nand 2 more violations", err, first)
 	}
 }
@@ -194,7 +203,8 @@ func TestAgainstReference(t *testing.T) {
 
 		for kind, want := range reference(s, calls) {
 			if got := found.Count(kind); got != want {
-				t.Fatalf("seed %d: %q was found %d times, want %d\n%+v\n%#v\n%v", seed, kind, got, want, s, calls, found.Err())
+				t.Fatalf("seed %d: %q was found %d times, want %d\n%+v\n%#v\n%v",
+					seed, kind, got, want, s, calls, found.Err())
 			}
 			histories[kind] += min(want, 1)
 		}
@@ -242,7 +252,8 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 	ordered := func(c Call) bool { return c.Op == Next || (!s.PerNode && (c.Op == Read || c.Op == Set)) }
 	counts := map[Kind]int{OutOfBounds: 0, Duplicate: 0, OutOfOrder: 0, Stale: 0}
 	for i, c := range calls {
-		is := map[Kind]bool{OutOfBounds: c.Op == Next && (max(c.Last, -c.Last) > 100 || (!s.Resets && c.First/s.Increment < 0))}
+		is := map[Kind]bool{OutOfBounds: c.Op == Next &&
+			(max(c.Last, -c.Last) > 100 || (!s.Resets && c.First/s.Increment < 0))}
 		for j, p := range calls {
 			reached := state(p, p.First)
 			if p.Op == Next {
@@ -257,7 +268,8 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 				is[OutOfOrder] = true
 			}
 			if c.Op == Next && p.End < c.Begin &&
-				(p.Op == Drop || (p.Op == Set && c.Epoch < p.Epoch) || (p.Op == Advance && state(c, c.First) <= reached)) {
+				(p.Op == Drop || (p.Op == Set && c.Epoch < p.Epoch) ||
+					(p.Op == Advance && state(c, c.First) <= reached)) {
 				is[Stale] = true
 			}
 

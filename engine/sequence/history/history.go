@@ -69,7 +69,8 @@ func (c Call) result() string {
 	case c.Op == Drop:
 		return "the sequence was dropped"
 	case c.Op != Next:
-		return fmt.Sprintf("%s %d", map[Op]string{Read: "position", Set: "setval to", Advance: "lower bound"}[c.Op], c.First)
+		return fmt.Sprintf("%s %d",
+			map[Op]string{Read: "position", Set: "setval to", Advance: "lower bound"}[c.Op], c.First)
 	case c.First != c.Last:
 		return fmt.Sprintf("values %d to %d", c.First, c.Last)
 	}

@@ -27,7 +27,8 @@ func TestVectors(t *testing.T) {
 			for i, want := range v.values {
 				position := v.min + int64(i)
 				if got := c.Value(p, position, upcoming); got != want || p.Position(want) != position {
-					t.Errorf("%d..%d: position %d has value %d, want %d; inverse %d", v.min, v.max, position, got, want, p.Position(want))
+					t.Errorf("%d..%d: position %d has value %d, want %d; inverse %d",
+						v.min, v.max, position, got, want, p.Position(want))
 				}
 			}
 		}

@@ -25,7 +25,8 @@ func (l Layout) Check(p sequence.Params, nowMillis int64) error {
 		return invalid("the epoch of a time-ordered sequence must not be in the future").WithHint(epochHint)
 	case l.Ends(p)-minLifetime < nowMillis:
 		return invalid("the time-ordered sequence would be exhausted in less than one year").
-			WithDetail("MAXVALUE is %d, and each millisecond since the epoch uses %d values.", p.Max, int64(1)<<l.Shift).
+			WithDetail("MAXVALUE is %d, and each millisecond since the epoch uses %d values.",
+				p.Max, int64(1)<<l.Shift).
 			WithHint("Increase MAXVALUE (which may require the type bigint), or set a smaller \"shift\" or a later \"epoch\" with ALTER SEQUENCE ... SET.")
 	}
 
@@ -50,7 +51,8 @@ func (l Layout) CheckParams(p sequence.Params) error {
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue,
 			"the shift of a time-ordered sequence must be between %d and %d", MinShift, MaxShift)
 	case l.Epoch < 0 || l.Epoch > maxEpoch:
-		return invalid("the epoch of a time-ordered sequence must be between the years 1970 and 9999").WithHint(epochHint)
+		return invalid("the epoch of a time-ordered sequence must be between the years 1970 and 9999").
+			WithHint(epochHint)
 	}
 
 	return nil

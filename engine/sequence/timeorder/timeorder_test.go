@@ -61,7 +61,8 @@ func TestJumpsMatchArbitraryPrecision(t *testing.T) {
 			for _, increment := range []int64{1, 2, 3, 50, 1023, 1024, 1 << 20, 1<<32 + 1, math.MaxInt64} {
 				for _, maxValue := range []int64{math.MaxInt64, 1<<53 - 1} {
 					p := sequence.Params{Increment: increment, Min: math.MinInt64, Max: maxValue, Cache: 1}
-					for _, value := range around(math.MaxInt64, 0, floor, floor-increment, floor-1024*increment, maxValue) {
+					for _, value := range around(math.MaxInt64, 0, floor, floor-increment,
+						floor-1024*increment, maxValue) {
 						if p.InBounds(value) {
 							checkJump(t, l, p, sequence.State{LastValue: value}, millis)
 							checkJump(t, l, p, sequence.State{LastValue: value, IsCalled: true}, millis)
@@ -137,7 +138,8 @@ func TestCheck(t *testing.T) {
 		c.change(&l, &p)
 		err := l.Check(p, today)
 		if (err == nil) != (c.want == "") ||
-			(err != nil && (sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue || !strings.Contains(err.Error(), c.want))) {
+			(err != nil &&
+				(sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue || !strings.Contains(err.Error(), c.want))) {
 			t.Errorf("%+v, %+v: got %v, want %q", l, p, err, c.want)
 		}
 	}

@@ -40,7 +40,11 @@ func (h *history) log() {
 func (h *history) reserve(n uint64) {
 	if b, at, err := sequence.Reserve(h.seq.Params, h.pos.State, n); err == nil {
 		h.pos.State = at
-		h.Executed(h.next(), &engine.Reserve{}, false, engine.Result{Effects: []engine.Effect{{Kind: engine.EffectReserved, Epoch: h.pos.Epoch, Block: b}}})
+		h.Executed(h.next(), &engine.Reserve{}, false, engine.Result{Effects: []engine.Effect{{
+			Kind:  engine.EffectReserved,
+			Epoch: h.pos.Epoch,
+			Block: b,
+		}}})
 	}
 	h.log()
 }
@@ -95,7 +99,8 @@ func TestRestorePassesCoveredValues(t *testing.T) {
 
 			for _, from := range h.restores[h.Archived:] {
 				if returned != nil && (from.epoch != h.pos.Epoch || sequence.Skipped(p, from.at, *returned) > 0) {
-					t.Fatalf("seed %d, step %d: returned %+v in epoch %d, but a restore finds %+v", seed, step, *returned, h.pos.Epoch, from)
+					t.Fatalf("seed %d, step %d: returned %+v in epoch %d, but a restore finds %+v",
+						seed, step, *returned, h.pos.Epoch, from)
 				}
 			}
 		}

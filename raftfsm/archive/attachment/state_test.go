@@ -53,7 +53,8 @@ func TestOnlyChangesWaitForTheArchive(t *testing.T) {
 		s := State{Phase: Attached}
 		s.Executed(7, c.command, false, engine.Result{})
 		if IsChange(c.command) != c.change || (s.Changed == 7) != c.change {
-			t.Errorf("%T in entry 7: IsChange is %t, want %t; the last change is entry %d", c.command, IsChange(c.command), c.change, s.Changed)
+			t.Errorf("%T in entry 7: IsChange is %t, want %t; the last change is entry %d",
+				c.command, IsChange(c.command), c.change, s.Changed)
 		}
 	}
 }

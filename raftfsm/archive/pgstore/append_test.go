@@ -122,7 +122,9 @@ func testSynchronousCommit(f *fixture) {
 	f.fill(f.store, 1, 1)
 	f.onInsert("NEW.data = convert_to(current_setting('synchronous_commit'), 'UTF8'); RAISE INFO 'harmless'")
 
-	for given, want := range map[string]string{"off": "on", "local": "on", "remote_write": "on", "remote_apply": "remote_apply"} {
+	for given, want := range map[string]string{
+		"off": "on", "local": "on", "remote_write": "on", "remote_apply": "remote_apply",
+	} {
 		f.exec("DELETE FROM s.seqd_archive")
 		f.fill(f.with("search_path=s&options=-csynchronous_commit="+given), 1, 2)
 		if !f.holds("every(data = '" + want + "') FROM s.seqd_archive") {

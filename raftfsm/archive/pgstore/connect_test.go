@@ -38,7 +38,8 @@ func TestWrongPort(t *testing.T) {
 	defer web.Close()
 
 	// The newline makes the web server answer the startup message.
-	f.allFail(f.open("postgres://app@%s/db%%0A?sslmode=disable", web.Listener.Addr()), "does not speak the PostgreSQL protocol")
+	f.allFail(f.open("postgres://app@%s/db%%0A?sslmode=disable", web.Listener.Addr()),
+		"does not speak the PostgreSQL protocol")
 }
 
 func testHosts(f *fixture) {
@@ -60,8 +61,10 @@ func testHosts(f *fixture) {
 	must.OK(f, err)
 	defer silent.Close()
 
-	f.fill(f.open("postgres://app@%s,%s,%s/postgres?search_path=s&connect_timeout=999", silent.Addr(), others, f.server.Addr()), 1, 1)
-	f.has(f.open("host=%s port=%d user=app dbname=postgres search_path=s password=", f.server.Path(""), f.server.Port), 1)
+	f.fill(f.open("postgres://app@%s,%s,%s/postgres?search_path=s&connect_timeout=999",
+		silent.Addr(), others, f.server.Addr()), 1, 1)
+	f.has(f.open("host=%s port=%d user=app dbname=postgres search_path=s password=", f.server.Path(""), f.server.Port),
+		1)
 }
 
 func testReconnect(f *fixture) {
@@ -82,9 +85,11 @@ func testPasswords(f *fixture) {
 	passfile := filepath.Join(f.TempDir(), "pgpass")
 	services := filepath.Join(f.TempDir(), "services")
 	write := func(password string) {
-		must.OK(f, os.WriteFile(passfile, fmt.Appendf(nil, "%s:postgres:keeper:%s\n", f.server.Addr(), password), 0o600))
+		must.OK(f, os.WriteFile(passfile,
+			fmt.Appendf(nil, "%s:postgres:keeper:%s\n", f.server.Addr(), password), 0o600))
 		must.OK(f, os.WriteFile(services, fmt.Appendf(nil,
-			"[a]\nhost=127.0.0.1\nport=%d\ndbname=postgres\nuser=keeper\npassword=%s\n", f.server.Port, password), 0o600))
+			"[a]\nhost=127.0.0.1\nport=%d\ndbname=postgres\nuser=keeper\npassword=%s\n", f.server.Port, password),
+			0o600))
 	}
 
 	f.exec("ALTER ROLE keeper PASSWORD 'old'")
@@ -106,17 +111,20 @@ func testPasswords(f *fixture) {
 	}
 
 	write(password)
-	for _, s := range append(stores, f.open("postgres://keeper:%s@%s/postgres", conninfo.Escape(password), f.server.Addr())) {
+	for _, s := range append(stores, f.open("postgres://keeper:%s@%s/postgres",
+		conninfo.Escape(password), f.server.Addr())) {
 		must.OK(f, f.tip(s))
 	}
 }
 
 // testPooler shares one backend between the stores and another client, which must not notice them.
 func testPooler(f *fixture) {
-	url := fmt.Sprintf("postgres://app@127.0.0.1:%d/postgres?", bouncer.ForTest(f, f.server.Port, "transaction", 1).Port)
+	url := fmt.Sprintf("postgres://app@127.0.0.1:%d/postgres?",
+		bouncer.ForTest(f, f.server.Port, "transaction", 1).Port)
 	other := sqltest.Connect(f, url+"default_query_exec_mode=exec")
 	state := func() (text string) {
-		must.OK(f, other.QueryRow(f.ctx, `SELECT concat(pg_backend_pid(), array_agg(setting), (SELECT count(*) FROM pg_prepared_statements))
+		must.OK(f, other.QueryRow(f.ctx,
+			`SELECT concat(pg_backend_pid(), array_agg(setting), (SELECT count(*) FROM pg_prepared_statements))
 			FROM pg_settings WHERE name <> 'application_name'`).Scan(&text))
 		return text
 	}

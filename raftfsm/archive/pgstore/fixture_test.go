@@ -38,7 +38,9 @@ func startServer(t testing.TB, bin string) server {
 		Bin:      bin,
 		Fsync:    true,
 		Settings: map[string]string{"hba_file": "hba"},
-		Files:    map[string]string{"hba": "local all all trust\nhost all,replication postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n"},
+		Files: map[string]string{
+			"hba": "local all all trust\nhost all,replication postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n",
+		},
 	})
 
 	sqltest.Connect(t, s.DSN("postgres")).Exec("CREATE ROLE app LOGIN")

@@ -71,7 +71,8 @@ func TestPasswordIsNeverShown(t *testing.T) {
 
 	for _, format := range []string{
 		"postgres://u:%s@localhost/db", "postgres://u:%s@localhost?sslmode=disable", "postgre://u:%s@localhost/db?a=b",
-		"postgres://localhost/db?password=%s", "postgres://localhost?password=%s", "postgres://localhost/db&password=%s",
+		"postgres://localhost/db?password=%s", "postgres://localhost?password=%s",
+		"postgres://localhost/db&password=%s",
 		"postgres://localhost/db?search_path=a?password=%s", "u:%s@localhost/db", "dbname=postgres://u:%s@localhost",
 		"host=localhost password=%s", "host=localhost user= password=%s", "host=localhost;password=%s",
 		"host=localhost sslrootcert= password=%s", "service= password=%s", "host=u:%s@localhost",

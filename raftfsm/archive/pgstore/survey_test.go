@@ -77,7 +77,9 @@ func testFailover(f *fixture) {
 	must.OK(f, err)
 	defer silent.Close()
 
-	all, err := f.open("postgres://app@%s,%s/postgres?search_path=s&connect_timeout=999", silent.Addr(), f.server.Addr()).Survey(f.ctx, time.Millisecond)
+	all, err := f.open("postgres://app@%s,%s/postgres?search_path=s&connect_timeout=999",
+		silent.Addr(), f.server.Addr()).
+		Survey(f.ctx, time.Millisecond)
 	must.OK(f, err)
 	if !slices.Equal(all.Silent, []string{silent.Addr().String()}) {
 		f.Fatalf("%+v", all)
@@ -86,9 +88,11 @@ func testFailover(f *fixture) {
 	f.fails(all.Failure, "did not answer in time")
 
 	s := f.open("postgres://app@%s,%s/postgres?search_path=s", f.server.Addr(), standby.Addr())
-	pooled := f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s", bouncer.ForTest(f, standby.Port, "transaction", 1).Port)
+	pooled := f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s",
+		bouncer.ForTest(f, standby.Port, "transaction", 1).Port)
 	copies := f.survey(s).Copies
-	if a, b := copies[0], copies[1]; a.Unwritable != nil || a.Restarted || !b.Standby || b.Unwritable == nil || b.Tip.Link != row(1).Link || b.Origin.System == 0 {
+	if a, b := copies[0], copies[1]; a.Unwritable != nil || a.Restarted || !b.Standby ||
+		b.Unwritable == nil || b.Tip.Link != row(1).Link || b.Origin.System == 0 {
 		f.Fatalf("before the promotion: %+v", copies)
 	}
 

@@ -46,7 +46,8 @@ type source struct {
 	idle *time.Timer
 }
 
-var errOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup is no longer in progress: it was closed or timed out").
+var errOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+	"the backup is no longer in progress: it was closed or timed out").
 	WithHint("Start a new backup.")
 
 // New returns an empty Table.
@@ -63,7 +64,8 @@ func (t *Table) Begin(write func(io.Writer) error) (token uint64, err error) {
 	defer t.mu.Unlock()
 
 	if len(t.open) >= openMax {
-		return 0, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "too many concurrent backups (the limit is %d)", openMax)
+		return 0, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
+			"too many concurrent backups (the limit is %d)", openMax)
 	}
 
 	for token == 0 || t.open[token] != nil {

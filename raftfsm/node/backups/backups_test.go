@@ -96,7 +96,10 @@ func TestAbandonedBackupsFreeTheirPlaces(t *testing.T) {
 }
 
 func TestBackupCountsEvenIfItsTimeIsNotRecorded(t *testing.T) {
-	table := New(Config{Logger: slog.New(slog.DiscardHandler), Record: func(time.Time) error { return errors.New("no directory") }})
+	table := New(Config{
+		Logger: slog.New(slog.DiscardHandler),
+		Record: func(time.Time) error { return errors.New("no directory") },
+	})
 	before := table.Last()
 	table.Saved(time.Unix(1000, 0))
 

@@ -225,7 +225,8 @@ func (t *Tracker) Update(leads bool, leadersDelay time.Duration) {
 	switch slow := t.Own().Slow; {
 	case slow > 0:
 		if t.wasSlow.IsZero() {
-			t.config.Logger.Warn("disk is slow", "sync_time", slow.Round(time.Millisecond), "remedy", "check the volume's load and its I/O limits")
+			t.config.Logger.Warn("disk is slow",
+				"sync_time", slow.Round(time.Millisecond), "remedy", "check the volume's load and its I/O limits")
 		}
 		t.wasSlow = time.Now()
 	case !t.wasSlow.IsZero() && time.Since(t.wasSlow) > slowLogPause:

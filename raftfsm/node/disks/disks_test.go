@@ -77,7 +77,8 @@ func TestLeaderGivesWayOnlyToAFasterQuorum(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNode(storage.SyncTimes{Blocked: 4 * time.Second}, c.others...)
 			if n.OthersAreFaster(4*time.Second) != c.want || n.Stuck() != c.want {
-				t.Errorf("%s: the others are faster: %t; stuck: %t", c.name, n.OthersAreFaster(4*time.Second), n.Stuck())
+				t.Errorf("%s: the others are faster: %t; stuck: %t",
+					c.name, n.OthersAreFaster(4*time.Second), n.Stuck())
 			}
 		})
 	}
@@ -87,7 +88,8 @@ func TestHungDiskIsNotMerelySlow(t *testing.T) {
 	n := newNode(storage.SyncTimes{Blocked: 13 * time.Second})
 	n.Update(true, 0)
 	if !n.Awaited() || n.Stuck() || n.Delay() != 0 || n.UsualWrite() != 0 {
-		t.Errorf("awaited: %t, stuck: %t, delay: %v, usual write: %v", n.Awaited(), n.Stuck(), n.Delay(), n.UsualWrite())
+		t.Errorf("awaited: %t, stuck: %t, delay: %v, usual write: %v",
+			n.Awaited(), n.Stuck(), n.Delay(), n.UsualWrite())
 	}
 
 	n.own.Blocked = time.Hour
@@ -102,7 +104,8 @@ func TestTimeoutsFollowTheFastestQuorum(t *testing.T) {
 		want := func(step string, delay, election, request time.Duration) {
 			t.Helper()
 			if n.Delay() != delay || n.ElectionTimeout() != election || n.RequestWait("C") != request {
-				t.Errorf("%s: delay %v, election timeout %v, wait for a request %v", step, n.Delay(), n.ElectionTimeout(), n.RequestWait("C"))
+				t.Errorf("%s: delay %v, election timeout %v, wait for a request %v",
+					step, n.Delay(), n.ElectionTimeout(), n.RequestWait("C"))
 			}
 		}
 

@@ -48,11 +48,13 @@ func Of(f Facts) Verdict {
 		return Verdict{Health: s.Replica} // A dispute is no fault, but it is the likely cause of any other.
 
 	case s.isBlocked():
-		return unavailable(peer.ReasonDiskHung, fmt.Sprintf("a write to the Raft log of node %s has been blocked for %v", s.Node, seconds(s.Disk.Blocked)))
+		return unavailable(peer.ReasonDiskHung,
+			fmt.Sprintf("a write to the Raft log of node %s has been blocked for %v", s.Node, seconds(s.Disk.Blocked)))
 	case s.isHungFollower():
 		return unavailable(peer.ReasonDiskHung, fmt.Sprintf("writes to the Raft log of node %s are very slow", s.Node))
 	case s.isFull():
-		return unavailable(peer.ReasonDiskFull, fmt.Sprintf("disk full: the Raft log of node %s is waiting for free space", s.Node))
+		return unavailable(peer.ReasonDiskFull,
+			fmt.Sprintf("disk full: the Raft log of node %s is waiting for free space", s.Node))
 
 	case s.Archive.Fenced != "":
 		return s.cannotServe(peer.ReasonFenced, "%s", s.Archive.Fenced)
@@ -62,7 +64,8 @@ func Of(f Facts) Verdict {
 		return s.cannotServe(peer.ReasonArchive, "%s", s.Archive.Objection)
 
 	case s.Leads && s.Leader.Uncommitted > 0:
-		return s.cannotServe(peer.ReasonCannotCommit, "node %s is the leader but has not committed any entry for %v", s.Node, seconds(s.Leader.Uncommitted))
+		return s.cannotServe(peer.ReasonCannotCommit, "node %s is the leader but has not committed any entry for %v",
+			s.Node, seconds(s.Leader.Uncommitted))
 	case s.Lapse > 0:
 		return s.explainLapse()
 	case !s.Leads && s.Follower.Behind:
@@ -99,11 +102,13 @@ func (s *Sample) explainLapse() Verdict {
 	case s.Leads && s.Leader.Resigned: // Raft notices this only after its current write.
 		return s.cannotServe(peer.ReasonNoLeader, "node %s is stepping down as leader", s.Node)
 	case s.Leads && s.Leader.Step != "":
-		return s.cannotServe(peer.ReasonNoLeader, "node %s has been elected leader but is not serving, because it is %s", s.Node, s.Leader.Step)
+		return s.cannotServe(peer.ReasonNoLeader,
+			"node %s has been elected leader but is not serving, because it is %s", s.Node, s.Leader.Step)
 	case s.Leads:
 		return s.cannotServe(peer.ReasonNoLeader, "node %s has been elected leader but is not serving", s.Node)
 	case f.Unreachable != "":
-		return s.cannotServe(peer.ReasonLeaderUnreachable, "this node receives heartbeats from the leader %s but cannot reach its cluster port", f.Unreachable)
+		return s.cannotServe(peer.ReasonLeaderUnreachable,
+			"this node receives heartbeats from the leader %s but cannot reach its cluster port", f.Unreachable)
 	case f.Complaint != "" && f.AwaitsArchive:
 		return s.cannotServe(peer.ReasonArchive, "%s", f.Complaint)
 	case f.Complaint != "":

@@ -120,7 +120,8 @@ var released = []struct {
 	{[]change{opening, lostCommits}, peer.ReasonCommitsLost, "commits are lost", waiting},
 	{[]change{stopping, choosing}, peer.ReasonStopping, "the server is shutting down", waiting},
 	{[]change{stopping, differs}, peer.ReasonStopping, "the server is shutting down", elsewhere},
-	{[]change{choosing, leads, objection, catchingUp}, peer.ReasonStarting, "the node is waiting for the other nodes that --join lists", waiting},
+	{[]change{choosing, leads, objection, catchingUp}, peer.ReasonStarting,
+		"the node is waiting for the other nodes that --join lists", waiting},
 	{[]change{opening, refused}, peer.ReasonStarting, "the archive is in use", waiting},
 	{[]change{opening}, peer.ReasonStarting, "the server is starting", waiting},
 	{[]change{uncontacted}, peer.ReasonStarting, "no contact with a leader since startup", waiting},
@@ -155,9 +156,11 @@ var released = []struct {
 	{[]change{leads, undecided, uncommitted}, peer.ReasonArchive, "unreadable", waiting},
 
 	{[]change{leads, uncommitted, resigned}, peer.ReasonCannotCommit, noCommit, waiting},
-	{[]change{leads, uncommitted, slow}, peer.ReasonCannotCommit, noCommit + "; node A has a slow disk (500ms per sync)", waiting},
+	{[]change{leads, uncommitted, slow}, peer.ReasonCannotCommit,
+		noCommit + "; node A has a slow disk (500ms per sync)", waiting},
 	{[]change{leads, lapsed, resigned, applying}, peer.ReasonNoLeader, "node A is stepping down as leader", waiting},
-	{[]change{leads, lapsed, applying}, peer.ReasonNoLeader, isElected + ", because it is applying the Raft log", waiting},
+	{[]change{leads, lapsed, applying}, peer.ReasonNoLeader,
+		isElected + ", because it is applying the Raft log", waiting},
 	{[]change{leads, lapsed}, peer.ReasonNoLeader, isElected, waiting},
 
 	{[]change{lapsed, unreachable, complaint}, peer.ReasonLeaderUnreachable, cannotReach, elsewhere},
@@ -203,7 +206,8 @@ func TestReleasedVerdicts(t *testing.T) {
 		}
 
 		if v.Reason != row.reason || v.Detail != row.detail || clients != row.clients {
-			t.Errorf("row %d: got %s (%s), and clients %s; want %s (%s), and clients %s", i, v.Reason, v.Detail, clients, row.reason, row.detail, row.clients)
+			t.Errorf("row %d: got %s (%s), and clients %s; want %s (%s), and clients %s",
+				i, v.Reason, v.Detail, clients, row.reason, row.detail, row.clients)
 		}
 
 		covered = append(covered, row.reason)

@@ -66,7 +66,8 @@ func (decoding) GetLog(_ uint64, l *raft.Log) error {
 func TestReadsDoNotOverwriteTheCache(t *testing.T) {
 	b := newBoundedLog(decoding{raft.NewInmemStore()}, logBudget, 1, nil, func() {})
 	var l raft.Log
-	err := errors.Join(b.StoreLog(&raft.Log{Index: 2, Data: []byte("cached")}), b.GetLog(2, &l), b.GetLog(1, &l), b.GetLog(2, &l))
+	err := errors.Join(b.StoreLog(&raft.Log{Index: 2, Data: []byte("cached")}),
+		b.GetLog(2, &l), b.GetLog(1, &l), b.GetLog(2, &l))
 	if err != nil || string(l.Data) != "cached" {
 		t.Errorf("the entry is %q: %v", l.Data, err)
 	}

@@ -43,12 +43,14 @@ func TestLostCommits(t *testing.T) {
 		"sends a snapshot of an earlier term":     {snapshot(5, entryID{20, 3}), always},
 		"overwrites the first uncommitted entry":  {entries(5, entryID{10, 4}, rafttest.Commands(11, 11, 5)), never},
 		"names another uncommitted entry":         {entries(5, entryID{11, 5}), never},
-		"repeats committed entries":               {entries(5, entryID{4, 2}, rafttest.Commands(5, 5, 2), rafttest.Commands(6, 10, 4), rafttest.Commands(11, 11, 5)), never},
-		"is a deposed leader":                     {fromOther(entries(3, entryID{5, 2}, rafttest.Commands(6, 6, 3))), never},
-		"is the leader of the next term":          {fromOther(entries(5, entryID{})), never},
-		"names an entry that it has deleted":      {entries(4, entryID{11, 0}, rafttest.Noops(12, 12, 0)), never},
-		"sends an old snapshot":                   {snapshot(5, entryID{5, 2}), never},
-		"sends a later snapshot":                  {snapshot(5, entryID{11, 5}), never},
+		"repeats committed entries": {entries(5, entryID{4, 2}, rafttest.Commands(5, 5, 2),
+			rafttest.Commands(6, 10, 4), rafttest.Commands(11, 11, 5)), never},
+		"is a deposed leader": {fromOther(entries(3, entryID{5, 2}, rafttest.Commands(6, 6, 3))),
+			never},
+		"is the leader of the next term":     {fromOther(entries(5, entryID{})), never},
+		"names an entry that it has deleted": {entries(4, entryID{11, 0}, rafttest.Noops(12, 12, 0)), never},
+		"sends an old snapshot":              {snapshot(5, entryID{5, 2}), never},
+		"sends a later snapshot":             {snapshot(5, entryID{11, 5}), never},
 	} {
 		for _, compacted := range []bool{false, true} {
 			withFollower(t, append(rafttest.Commands(1, 5, 2), rafttest.Commands(6, 12, 4)...), func(f *follower) {
@@ -59,7 +61,8 @@ func TestLostCommits(t *testing.T) {
 				accepted := x.request(f)
 				want := x.lost == always || (x.lost == inLog && !compacted)
 				if (f.lost != nil) != want || (want && (accepted || f.LastIndex() != 12)) {
-					f.t.Errorf("the sender %s (compacted: %t): proof %v, accepted: %t, last index %d", name, compacted, f.lost, accepted, f.LastIndex())
+					f.t.Errorf("the sender %s (compacted: %t): proof %v, accepted: %t, last index %d",
+						name, compacted, f.lost, accepted, f.LastIndex())
 				}
 			})
 		}
@@ -71,7 +74,13 @@ func TestRecalledCommitIndex(t *testing.T) {
 	for recalled, want := range map[entryID]uint64{{3, 2}: 3, {3, 1}: 0, {9, 2}: 0, {}: 0} {
 		store := raft.NewInmemStore()
 		must.OK(t, store.StoreLogs(rafttest.Commands(1, 5, 2)))
-		l, err := New(Config{Store: store, Last: 5, Snapshots: raft.NewInmemSnapshotStore(), CommitIndex: recalled.index, CommitTerm: recalled.term})
+		l, err := New(Config{
+			Store:       store,
+			Last:        5,
+			Snapshots:   raft.NewInmemSnapshotStore(),
+			CommitIndex: recalled.index,
+			CommitTerm:  recalled.term,
+		})
 		must.OK(t, err)
 		if got, _ := l.Committed(); got != want {
 			t.Errorf("with %v recalled, entry %d is committed, want %d", recalled, got, want)

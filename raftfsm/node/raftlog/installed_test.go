@@ -89,7 +89,12 @@ func TestLateEntriesKeepNewerMembers(t *testing.T) {
 			installed := make(chan bool)
 			go func() { installed <- f.install(2, entryID{100, 2}) }()
 			time.Sleep(delay)
-			f.send(2, entryID{10, 2}, []*raft.Log{{Index: 11, Term: 2, Type: raft.LogConfiguration, Data: rafttest.Members("near", "leader")}}, 11)
+			f.send(2, entryID{10, 2}, []*raft.Log{{
+				Index: 11,
+				Term:  2,
+				Type:  raft.LogConfiguration,
+				Data:  rafttest.Members("near", "leader"),
+			}}, 11)
 			f.require("the snapshot", <-installed)
 
 			first, _ := f.log.FirstIndex()

@@ -70,7 +70,13 @@ func New(c Config) (_ *Log, err error) {
 	l := &Log{leastBudget: cmp.Or(c.Budget, logBudget), lost: c.Lost, lacksSnapshot: c.LacksSnapshot}
 	l.bounded = newBoundedLog(c.Store, l.leastBudget, c.Last, c.Sizes, c.OverBudget)
 	l.receipts = &receipts{LogStore: l.bounded, now: c.Now}
-	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: l.committedAsLeader}
+	l.readAhead = &readAhead{
+		LogStore:          l.receipts,
+		sizes:             l.bounded,
+		limit:             l.leastBudget,
+		fsm:               c.FSM,
+		committedAsLeader: l.committedAsLeader,
+	}
 
 	l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex)
 	if err != nil {

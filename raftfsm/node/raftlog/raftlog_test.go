@@ -19,8 +19,18 @@ type appliedUpTo struct {
 func (a appliedUpTo) Applied() uint64 { return a.index }
 
 func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
-	r := &readAhead{sizes: newBoundedLog(nil, logBudget, 6, []int{10, 10, 10, 10, 10, 10}, nil), limit: 15, fsm: appliedUpTo{}}
-	sent := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 5, Term: 2}}, LeaderCommitIndex: 5}
+	r := &readAhead{
+		sizes: newBoundedLog(nil, logBudget, 6, []int{10, 10, 10, 10, 10, 10}, nil),
+		limit: 15,
+		fsm:   appliedUpTo{},
+	}
+	sent := &raft.AppendEntriesRequest{
+		Term:              3,
+		PrevLogEntry:      4,
+		PrevLogTerm:       1,
+		Entries:           []*raft.Log{{Index: 5, Term: 2}},
+		LeaderCommitIndex: 5,
+	}
 	if got := r.limitCommit(sent); got.LeaderCommitIndex != 2 || len(got.Entries) != 1 {
 		t.Fatalf("first request: %+v", got)
 	}
@@ -32,7 +42,8 @@ func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
 	for _, step := range []struct{ applied, commit uint64 }{{2, 4}, {4, 5}} {
 		r.fsm = appliedUpTo{index: step.applied}
 		got := r.repeatAt(heartbeat)
-		if got == nil || got.LeaderCommitIndex != step.commit || got.PrevLogEntry != 5 || got.PrevLogTerm != 2 || got.Entries != nil {
+		if got == nil || got.LeaderCommitIndex != step.commit || got.PrevLogEntry != 5 ||
+			got.PrevLogTerm != 2 || got.Entries != nil {
 			t.Fatalf("with %d entries applied: %+v", step.applied, got)
 		}
 	}
@@ -45,7 +56,11 @@ func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
 // TestReceivedAt checks that the time of receipt is never too early, which would shorten the wait for a leader lease.
 func TestReceivedAt(t *testing.T) {
 	var now time.Duration
-	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: raft.NewInmemSnapshotStore(), Now: func() time.Duration { return now }})
+	l, err := New(Config{
+		Store:     raft.NewInmemStore(),
+		Snapshots: raft.NewInmemSnapshotStore(),
+		Now:       func() time.Duration { return now },
+	})
 	must.OK(t, err)
 
 	for _, entries := range [][]*raft.Log{rafttest.Noops(1, 3, 1), rafttest.Noops(3, receiptsKept+1, 2)} {

@@ -87,7 +87,15 @@ func ArchiveOf(c *codec.Cluster) string {
 //
 // The sequences must be advanced in the initial state itself. Advancing them with a later log entry would be unsafe,
 // because a crash could lose that entry and cause duplicate values.
-func found(path string, id storage.Identity, h codec.Header, s *engine.Store, others []skip.Replica, plan skip.Plan, facts hold.Facts) (storage.Seed, Founded) {
+func found(
+	path string,
+	id storage.Identity,
+	h codec.Header,
+	s *engine.Store,
+	others []skip.Replica,
+	plan skip.Plan,
+	facts hold.Facts,
+) (storage.Seed, Founded) {
 	h.Index++
 	h.Term = max(1, h.Term)
 	h.Cluster = id.Cluster
@@ -107,12 +115,18 @@ func found(path string, id storage.Identity, h codec.Header, s *engine.Store, ot
 		f.Skipped.Held = true
 	}
 
-	return storage.Seed{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest}}, f
+	return storage.Seed{
+		Header:  h,
+		Store:   s,
+		Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest},
+	}, f
 }
 
 // Restore creates the data directory of a new one-node cluster from a backup. The caller must read the entire
 // backup first, so that a corrupt backup leaves no files behind.
-func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) (Founded, error) {
+func Restore(
+	path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options,
+) (Founded, error) {
 	var f Founded
 	err := storage.Create(path, node, func(id storage.Identity) (seed storage.Seed) {
 		seed, f = found(path, id, h, s, nil, planFor(info, c, o), o.facts(hold.Backup))
@@ -133,5 +147,11 @@ func PreviewRestore(info codec.BackupInfo, h codec.Header, s *engine.Store, c *c
 }
 
 func planFor(info codec.BackupInfo, c *codec.Cluster, o Options) skip.Plan {
-	return skip.Plan{Steps: o.Skip, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()}
+	return skip.Plan{
+		Steps:   o.Skip,
+		Rates:   info.Rates,
+		Largest: c.Largest,
+		Written: time.Unix(int64(info.Created), 0),
+		Now:     time.Now(),
+	}
 }

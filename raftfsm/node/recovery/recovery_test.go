@@ -70,16 +70,21 @@ func TestRestore(t *testing.T) {
 
 // A hold settles a weak estimate, so only the checklist mentions it.
 func TestHoldOmitsWeakEstimates(t *testing.T) {
-	for keyword, rates := range map[string][]engine.SequenceRate{"no_rate": nil, "short_history": {{ID: id, Observed: 60}}} {
+	for keyword, rates := range map[string][]engine.SequenceRate{
+		"no_rate":       nil,
+		"short_history": {{ID: id, Observed: 60}},
+	} {
 		for _, hold := range []bool{false, true} {
 			s := engine.NewStore()
 			s.Apply(1, rafttest.CreateSequence(id, "s"))
-			f := PreviewRestore(codec.BackupInfo{Rates: rates}, codec.Header{Index: 1}, s, &codec.Cluster{}, Options{Hold: hold})
+			f := PreviewRestore(codec.BackupInfo{Rates: rates}, codec.Header{Index: 1},
+				s, &codec.Cluster{}, Options{Hold: hold})
 
 			var checklist strings.Builder
 			must.OK(t, f.PrintChecklist(&checklist))
 
-			if strings.Contains(f.Summary(), "CHECK MANUALLY") == hold || !strings.Contains(checklist.String(), keyword) {
+			if strings.Contains(f.Summary(), "CHECK MANUALLY") == hold ||
+				!strings.Contains(checklist.String(), keyword) {
 				t.Errorf("%s, with Hold = %v:\n%s%s", keyword, hold, f.Summary(), &checklist)
 			}
 		}
@@ -95,7 +100,10 @@ func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	must.OK(t, err)
 	log, err := store.Log()
 	must.OK(t, err)
-	last := rafttest.Entry(t, 4, codec.Entry{Term: 3, Command: &engine.SetVal{ID: id, State: sequence.State{LastValue: 5000, IsCalled: true}}})
+	last := rafttest.Entry(t, 4, codec.Entry{
+		Term:    3,
+		Command: &engine.SetVal{ID: id, State: sequence.State{LastValue: 5000, IsCalled: true}},
+	})
 	must.OK(t, errors.Join(log.Entries.StoreLog(last), store.Close()))
 
 	s := survivor(t, path)
@@ -131,7 +139,10 @@ func TestRecoverWithUnconfirmedOfflineChange(t *testing.T) {
 		put.Sequence.Order = engine.OrderNode
 		put.Sequence.Options = &engine.LabelOptions{Offline: seconds}
 		s.Index++
-		s.state.Apply(rafttest.Entry(t, s.Index, codec.Entry{Term: s.Term, Command: &engine.Commit{Database: id.Database, Writes: []engine.Write{put}}}))
+		s.state.Apply(rafttest.Entry(t, s.Index, codec.Entry{
+			Term:    s.Term,
+			Command: &engine.Commit{Database: id.Database, Writes: []engine.Write{put}},
+		}))
 	}
 
 	founded, err := s.Recover(Options{})
@@ -142,7 +153,8 @@ func TestRecoverWithUnconfirmedOfflineChange(t *testing.T) {
 		t.Errorf("unexpected summary:\n%s", text)
 	}
 	if fsm := survivor(t, path).state; fsm.Offline().Latest != 0 || len(fsm.OfflineSequences()) != 1 {
-		t.Errorf("the new cluster has the changes %+v and the offline sequences %v", fsm.Offline(), fsm.OfflineSequences())
+		t.Errorf("the new cluster has the changes %+v and the offline sequences %v",
+			fsm.Offline(), fsm.OfflineSequences())
 	}
 }
 

@@ -18,7 +18,11 @@ func TestCommittedEntryIsRecorded(t *testing.T) {
 		t.Errorf("read entry %d of term %d", index, term)
 	}
 
-	for _, damaged := range []string{"", commitRecord(19, 8)[:41], strings.Replace(commitRecord(19, 8), "19", "29", 1)} {
+	for _, damaged := range []string{
+		"",
+		commitRecord(19, 8)[:41],
+		strings.Replace(commitRecord(19, 8), "19", "29", 1),
+	} {
 		must.OK(t, os.WriteFile(s.Dir.file(committedFile), []byte(damaged), 0o600))
 		if index, term := s.ReadCommitted(); index != 0 || term != 0 {
 			t.Errorf("read entry %d of term %d from %q", index, term, damaged)

@@ -97,7 +97,8 @@ func TestDamagedLogFile(t *testing.T) {
 
 	c := copyDataDir(t, dir)
 	put(t, filepath.Join(c, logFile), string(bytes.Repeat([]byte("garbage!"), 8192)))
-	wantRefusal(t, c, Config{}, "raft.db: the file is damaged: meta page 0 has an invalid magic number; nothing was changed")
+	wantRefusal(t, c, Config{},
+		"raft.db: the file is damaged: meta page 0 has an invalid magic number; nothing was changed")
 }
 
 func TestDamagedSnapshot(t *testing.T) {

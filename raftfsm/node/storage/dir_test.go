@@ -24,10 +24,13 @@ func TestForeignDirectories(t *testing.T) {
 		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not created by seqd"},
 		{"only a log", map[string]string{"raft.db": "x"}, "contains a Raft log (raft.db) but no identity.json"},
 		{"begun, not finished", map[string]string{initFile: "", logFile: "half a"}, ""},
-		{"newer", map[string]string{identityFile: `{"format": 4, "cluster": "c", "node": "n"}`}, "has format 4, but this release supports only formats up to 3"},
+		{"newer", map[string]string{identityFile: `{"format": 4, "cluster": "c", "node": "n"}`},
+			"has format 4, but this release supports only formats up to 3"},
 		{"damaged identity", map[string]string{identityFile: `{"format": 1, "clus`}, "identity.json is damaged"},
-		{"without a log", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "n"}`}, "has no raft.db"},
-		{"other node", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "other"}`}, `belongs to node "other", not "mine"`},
+		{"without a log", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "n"}`},
+			"has no raft.db"},
+		{"other node", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "other"}`},
+			`belongs to node "other", not "mine"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -155,8 +158,11 @@ func TestClosedStoreWritesNoNotes(t *testing.T) {
 	must.OK(t, s.Close())
 
 	for file, err := range map[string]error{
-		claimFile: s.WriteClaim("b"), verdictFile: s.WriteVerdict("b"), lostCommitFile: s.WriteLostCommit("b", func() {}),
-		differenceFile: s.WriteDifference("b"), lastBackupFile: s.WriteLastBackup(time.Now()),
+		claimFile:      s.WriteClaim("b"),
+		verdictFile:    s.WriteVerdict("b"),
+		lostCommitFile: s.WriteLostCommit("b", func() {}),
+		differenceFile: s.WriteDifference("b"),
+		lastBackupFile: s.WriteLastBackup(time.Now()),
 	} {
 		if !errors.Is(err, ErrClosed) || s.Dir.has(file) {
 			t.Errorf("%s: got %v; the file exists: %t", file, err, s.Dir.has(file))

@@ -38,7 +38,8 @@ func outOfSpace(err error) bool { return hasErrno(err, syscall.ENOSPC, syscall.E
 // isAccessError reports whether the operating system prevented seqd from reading a file. Such an error does not
 // mean that the file is corrupt.
 func isAccessError(err error) bool {
-	return hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
+	return hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO,
+		syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
 // errNewer means that the data is intact but in a format that this release cannot read.
@@ -57,7 +58,8 @@ const (
 	// salvageAdvice is the advice for a damaged tail file.
 	salvageAdvice = "If this node belongs to a cluster whose other nodes have a quorum, " + rejoinAdvice +
 		"Otherwise, " + hold.Restore + ". " +
-		"For that procedure, the node still has its data, because a recovery salvages the intact entries. " + noCopyAdvice
+		"For that procedure, the node still has its data, because a recovery salvages the intact entries. " +
+		noCopyAdvice
 )
 
 // unusableFile returns the error for a file in the data directory that cannot be used. The error includes advice.

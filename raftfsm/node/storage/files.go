@@ -59,9 +59,19 @@ type dataFile struct {
 
 // raftFiles lists the files that hold or describe Raft's state. They are valid only together, so the initialization of
 // a directory removes all of them, and a recovery replaces all of them.
-var raftFiles = []dataFile{{name: logFile}, {name: tailFile, optional: true}, {name: snapshotsDir}, {name: joiningFile, optional: true},
-	{name: differenceFile, optional: true}, {name: committedFile, optional: true}, {name: lostCommitFile, optional: true},
-	{name: verdictFile, optional: true}, {name: overwrittenFile, optional: true}, {name: lastRunFile, optional: true}, {name: lastBackupFile, optional: true}}
+var raftFiles = []dataFile{
+	{name: logFile},
+	{name: tailFile, optional: true},
+	{name: snapshotsDir},
+	{name: joiningFile, optional: true},
+	{name: differenceFile, optional: true},
+	{name: committedFile, optional: true},
+	{name: lostCommitFile, optional: true},
+	{name: verdictFile, optional: true},
+	{name: overwrittenFile, optional: true},
+	{name: lastRunFile, optional: true},
+	{name: lastBackupFile, optional: true},
+}
 
 // syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.
 var syncDir = func(path string) error {
@@ -84,7 +94,8 @@ func syncParents(path string) error {
 	for err == nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		err = syncDir(path)
-		if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EROFS) {
+		if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
+			errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EROFS) {
 			err = nil
 		}
 	}

@@ -92,7 +92,8 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 	appended := s.StoreLog(&raft.Log{Index: 7, Term: 5})
 	deleted := s.DeleteRange(1, 6)
 	if !errors.Is(appended, syscall.EIO) || !errors.Is(deleted, syscall.EIO) || file.writes != 1 {
-		t.Errorf("the file received %d writes; the append returned %v, and the deletion %v", file.writes, appended, deleted)
+		t.Errorf("the file received %d writes; the append returned %v, and the deletion %v",
+			file.writes, appended, deleted)
 	}
 }
 

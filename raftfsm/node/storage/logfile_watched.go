@@ -94,7 +94,8 @@ func (g guardedLog) commit(write func() error) error {
 	}
 
 	if cause := g.dir.log.check(); errors.Is(cause, errOverwritten) {
-		return errors.Join(fmt.Errorf("%w while the node was running. %s", cause, replaceAdvice), g.dir.writeNote(overwrittenFile, cause.Error()))
+		return errors.Join(fmt.Errorf("%w while the node was running. %s", cause, replaceAdvice),
+			g.dir.writeNote(overwrittenFile, cause.Error()))
 	}
 
 	return err

@@ -33,7 +33,11 @@ func TestInterruptedRecovery(t *testing.T) {
 		must.OK(t, err)
 		defer s.Close()
 		id := NewIdentity(s.Identity.Node)
-		seed := Seed{codec.Header{Index: 600, Term: 2, Cluster: id.Cluster}, engine.NewStore(), &codec.Cluster{Format: engine.NewestFormat}}
+		seed := Seed{
+			codec.Header{Index: 600, Term: 2, Cluster: id.Cluster},
+			engine.NewStore(),
+			&codec.Cluster{Format: engine.NewestFormat},
+		}
 		var b bytes.Buffer
 		must.OK(t, codec.WriteSnapshot(&b, seed.Header, seed.Store, seed.Cluster))
 		return b.Bytes(), s.Replace(id, seed)

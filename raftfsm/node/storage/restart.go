@@ -59,7 +59,8 @@ func (d *Dir) checkIdentity() error {
 		return fmt.Errorf("%s is damaged", path)
 	}
 	if id.Cluster != d.identity.Cluster || id.Node != d.identity.Node {
-		return fmt.Errorf("%s has been replaced, and now names node %q of cluster %s", path, peer.NameOf(id.Node), id.Cluster)
+		return fmt.Errorf("%s has been replaced, and now names node %q of cluster %s",
+			path, peer.NameOf(id.Node), id.Cluster)
 	}
 
 	return nil

@@ -100,7 +100,8 @@ func TestCheckRestartAgreesWithARestart(t *testing.T) {
 		{"directory deleted", "the data directory", func(x *tampered) { x.remove(".") }},
 		{"directory emptied", "identity.json has been deleted", func(x *tampered) { x.remove("*") }},
 		{"directory replaced by a copy", "raft.db has been replaced", func(x *tampered) { x.replace(".", x.recent) }},
-		{"directory replaced by another node's", "identity.json has been replaced", func(x *tampered) { x.replace(".", x.other) }},
+		{"directory replaced by another node's", "identity.json has been replaced",
+			func(x *tampered) { x.replace(".", x.other) }},
 		{"identity emptied", "identity.json is damaged", func(x *tampered) { put(x.t, x.path(identityFile), "") }},
 		{"log deleted", "raft.db has been deleted", func(x *tampered) { x.remove(logFile) }},
 		{"log replaced", "raft.db has been replaced", func(x *tampered) { x.replace(logFile, x.old) }},
@@ -120,8 +121,10 @@ func TestCheckRestartAgreesWithARestart(t *testing.T) {
 			x.overwrite(tailFile, x.recent)
 		}},
 		{"snapshots deleted", "has been deleted or replaced", func(x *tampered) { x.remove(snapshotsDir) }},
-		{"snapshot's contents deleted", "has been deleted or replaced", func(x *tampered) { x.remove("snapshots/*/" + stateFile) }},
-		{"snapshot's metadata deleted", "has been deleted or replaced", func(x *tampered) { x.remove("snapshots/*/" + metaFile) }},
+		{"snapshot's contents deleted", "has been deleted or replaced",
+			func(x *tampered) { x.remove("snapshots/*/" + stateFile) }},
+		{"snapshot's metadata deleted", "has been deleted or replaced",
+			func(x *tampered) { x.remove("snapshots/*/" + metaFile) }},
 		{"snapshots replaced", "belongs to another cluster", func(x *tampered) { x.replace(snapshotsDir, x.other) }},
 
 		{"identity written again", "", func(x *tampered) { x.replace(identityFile, x.old) }},
@@ -208,7 +211,11 @@ func TestNodeDoesNotStartAfterItsLogWasOverwritten(t *testing.T) {
 	stopped, err := OpenStopped(dir)
 	must.OK(t, err)
 	id := NewIdentity("a")
-	must.OK(t, stopped.Replace(id, Seed{Header: codec.Header{Cluster: id.Cluster, Index: 600, Term: 3}, Store: engine.NewStore(), Cluster: &codec.Cluster{}}))
+	must.OK(t, stopped.Replace(id, Seed{
+		Header:  codec.Header{Cluster: id.Cluster, Index: 600, Term: 3},
+		Store:   engine.NewStore(),
+		Cluster: &codec.Cluster{},
+	}))
 	stopped.Close()
 
 	_, err = start(t, dir, Config{})
@@ -280,7 +287,8 @@ func TestSnapshotsThatKeepFailing(t *testing.T) {
 		_, trans := raft.NewInmemTransport("a")
 		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, alone, 1, trans)
 		if err == nil {
-			err = errors.Join(codec.WriteSnapshot(sink, codec.Header{Cluster: s.Identity.Cluster}, engine.NewStore(), &codec.Cluster{}), sink.Close())
+			err = errors.Join(codec.WriteSnapshot(sink, codec.Header{Cluster: s.Identity.Cluster},
+				engine.NewStore(), &codec.Cluster{}), sink.Close())
 		}
 
 		if (err != nil) != fails || s.LacksSnapshot() != fails {
@@ -348,7 +356,9 @@ func TestNothingIsWrittenToAnotherNodesDirectory(t *testing.T) {
 		before := fingerprint(t, x.dir)
 		must.OK(t, x.WriteVerdict(""))
 
-		for i, err := range []error{x.snapshot(400), x.WriteCommitted(400, 2), x.WriteVerdict("differs"), x.Dir.RecordStopped(400)} {
+		for i, err := range []error{
+			x.snapshot(400), x.WriteCommitted(400, 2), x.WriteVerdict("differs"), x.Dir.RecordStopped(400),
+		} {
 			if !errors.Is(err, errReplaced) {
 				t.Errorf("write %d returned %v", i, err)
 			}

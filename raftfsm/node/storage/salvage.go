@@ -117,7 +117,8 @@ They may have held reservations of values, counters, DDL, setval calls, and chan
 The default skip may not cover them, so check every sequence against the values in use before clients connect.
 Make sure that all nodes of the old cluster are stopped, including any that are not listed here.`, end)
 	if errors.Is(damage, tail.ErrMismatch) || errors.Is(damage, errTailMissing) {
-		text += fmt.Sprintf("\nIf %s or %s was moved or replaced, put the original back instead of recovering.", logFile, tailFile)
+		text += fmt.Sprintf("\nIf %s or %s was moved or replaced, put the original back instead of recovering.",
+			logFile, tailFile)
 	}
 
 	return text

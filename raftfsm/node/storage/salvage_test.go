@@ -42,18 +42,21 @@ func TestRecoverySalvagesTail(t *testing.T) {
 	}
 
 	const none, harmless = "No Raft log entries were salvaged from the file. ", "The damage is in an unused part"
-	torn := slices.Concat(file(crashed, tailFile)[:3*tail.BlockSize+512], file(earlier, tailFile)[3*tail.BlockSize+512:])
+	torn := slices.Concat(file(crashed, tailFile)[:3*tail.BlockSize+512],
+		file(earlier, tailFile)[3*tail.BlockSize+512:])
 	for name, x := range map[string]struct {
 		dir, file string
 		contents  []byte // Nil removes the file.
 		last      uint64
 		warning   string
 	}{
-		"intact":           {crashed, tailFile, file(crashed, tailFile), 503, ""},
-		"torn":             {crashed, tailFile, torn, 502, ""},
-		"unused":           {crashed, tailFile, flipped(crashed, 4), 503, "501 to 503 were salvaged from the file. " + harmless},
-		"too long":         {crashed, tailFile, append(file(crashed, tailFile), 1), 503, harmless},
-		"header":           {crashed, tailFile, flipped(crashed, 0), 503, "501 to 503 were salvaged from the file. Any entries after entry 503"},
+		"intact": {crashed, tailFile, file(crashed, tailFile), 503, ""},
+		"torn":   {crashed, tailFile, torn, 502, ""},
+		"unused": {crashed, tailFile, flipped(crashed, 4), 503,
+			"501 to 503 were salvaged from the file. " + harmless},
+		"too long": {crashed, tailFile, append(file(crashed, tailFile), 1), 503, harmless},
+		"header": {crashed, tailFile, flipped(crashed, 0), 503,
+			"501 to 503 were salvaged from the file. Any entries after entry 503"},
 		"first":            {crashed, tailFile, flipped(crashed, 1), 500, none + "Any entries after entry 500"},
 		"middle":           {crashed, tailFile, flipped(crashed, 2), 501, "after entry 501"},
 		"last":             {crashed, tailFile, flipped(crashed, 3), 502, "after entry 502"},
@@ -136,10 +139,13 @@ func TestOnlyAnIOErrorIsTailDamage(t *testing.T) {
 	want := bytes.Clone(file)
 	clear(want[tail.BlockSize : 2*tail.BlockSize])
 
-	for errno, damage := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EACCES: false, syscall.EPERM: false, syscall.EMFILE: false} {
+	for errno, damage := range map[syscall.Errno]bool{
+		syscall.EIO: true, syscall.EACCES: false, syscall.EPERM: false, syscall.EMFILE: false,
+	} {
 		cause := &os.PathError{Op: "read", Path: tailFile, Err: errno}
 		err := unusableFile(tailFile, tailError{cause})
-		if (tailDamage(err) != nil) != damage || strings.Contains(err.Error(), "still has its data") != damage || tailDamage(cause) != nil {
+		if (tailDamage(err) != nil) != damage || strings.Contains(err.Error(), "still has its data") != damage ||
+			tailDamage(cause) != nil {
 			t.Errorf("wrong classification or advice: %v", err)
 		}
 

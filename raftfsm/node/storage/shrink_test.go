@@ -20,7 +20,12 @@ func TestLogFileShrinks(t *testing.T) {
 	found := survey(t, dir)
 	inLog(t, dir, func(s *logStore) {
 		for i := range uint64(8) {
-			must.OK(t, s.StoreLogs([]*raft.Log{{Index: found.last + 1 + i, Term: 9, Type: raft.LogNoop, Data: make([]byte, 6<<20)}}))
+			must.OK(t, s.StoreLogs([]*raft.Log{{
+				Index: found.last + 1 + i,
+				Term:  9,
+				Type:  raft.LogNoop,
+				Data:  make([]byte, 6<<20),
+			}}))
 		}
 		must.OK(t, s.DeleteRange(found.last+1, found.last+8))
 	})

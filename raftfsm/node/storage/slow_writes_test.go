@@ -95,15 +95,17 @@ func TestLargeAppendsAreTimedByTheirSize(t *testing.T) {
 		writes []write
 		want   SyncTimes
 	}{
-		"healthy disk":       {[]write{{64, 3000 * ms}, {64, 3000 * ms}, {64, 3000 * ms}}, SyncTimes{}},
-		"slow disk":          {[]write{{2, 2000 * ms}, {2, 2000 * ms}}, SyncTimes{Longest: 500 * ms, Slow: 500 * ms}},
-		"disk with latency":  {[]write{{0, 1000 * ms}, {0, 1000 * ms}, {8, 1000 * ms}}, SyncTimes{Longest: 500 * ms, Slow: 500 * ms}},
+		"healthy disk": {[]write{{64, 3000 * ms}, {64, 3000 * ms}, {64, 3000 * ms}}, SyncTimes{}},
+		"slow disk":    {[]write{{2, 2000 * ms}, {2, 2000 * ms}}, SyncTimes{Longest: 500 * ms, Slow: 500 * ms}},
+		"disk with latency": {[]write{{0, 1000 * ms}, {0, 1000 * ms}, {8, 1000 * ms}},
+			SyncTimes{Longest: 500 * ms, Slow: 500 * ms}},
 		"one stall, then ok": {[]write{{2, 4000 * ms}, {0, ms}}, SyncTimes{Longest: 1000 * ms}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			d := InMemory("").Disk
 			for _, w := range c.writes {
-				must.OK(t, countedLog{slowBody{took: w.took}, d.meter}.StoreLogs([]*raft.Log{{Data: make([]byte, w.mib<<20)}}))
+				must.OK(t,
+					countedLog{slowBody{took: w.took}, d.meter}.StoreLogs([]*raft.Log{{Data: make([]byte, w.mib<<20)}}))
 			}
 			if got := d.SyncTimes(); got != c.want {
 				t.Errorf("%s: got %+v, want %+v", name, got, c.want)

@@ -81,7 +81,10 @@ func TestOnlyCompleteSnapshotsAreOffered(t *testing.T) {
 	onDisk, _ := initialized(t, t.TempDir())
 	defer onDisk.Close()
 
-	for name, store := range map[string]raft.SnapshotStore{"in memory": InMemory("").Snapshots, "on disk": onDisk.Snapshots} {
+	for name, store := range map[string]raft.SnapshotStore{
+		"in memory": InMemory("").Snapshots,
+		"on disk":   onDisk.Snapshots,
+	} {
 		slow := beginSnapshot(t, store, 5)
 		must.OK(t, beginSnapshot(t, store, 10).Close())
 		unfinished := beginSnapshot(t, store, 20)
@@ -105,7 +108,9 @@ type slowClose struct {
 	delay time.Duration
 }
 
-func (s slowlyFinished) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (s slowlyFinished) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, trans raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, trans)
 	return slowClose{sink, time.Minute / time.Duration(index)}, err
 }

@@ -84,12 +84,18 @@ func (s *Stopped) Replay(fsm raft.FSM) (r Replayed, err error) {
 		if err := s.restore(fsm, newest.ID); err != nil {
 			return r, err
 		}
-		r = Replayed{Index: newest.Index, Term: newest.Term, Members: newest.Configuration, Written: SnapshotTime(newest)}
+		r = Replayed{
+			Index:   newest.Index,
+			Term:    newest.Term,
+			Members: newest.Configuration,
+			Written: SnapshotTime(newest),
+		}
 	}
 
 	err = s.dir.readLog(s.found, func(log *logStore, _ *tail.Log) error { return s.applyLog(fsm, log, &r) })
 	if err == nil && s.dir.joining && r.Index == 0 {
-		err = fmt.Errorf("node %q joined its cluster but never received any data, so there is nothing to recover", peer.NameOf(s.Identity.Node))
+		err = fmt.Errorf("node %q joined its cluster but never received any data, so there is nothing to recover",
+			peer.NameOf(s.Identity.Node))
 	}
 
 	return r, err

@@ -41,7 +41,12 @@ func initialized(t testing.TB, dir string) (*Store, Log) {
 	log, err := s.Log()
 	must.OK(t, err)
 	must.OK(t, log.Stable.SetUint64(keyCurrentTerm, 2))
-	must.OK(t, log.Entries.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone)}))
+	must.OK(t, log.Entries.StoreLog(&raft.Log{
+		Index: 1,
+		Term:  1,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(alone),
+	}))
 	must.OK(t, s.Initialize(s.Identity, false))
 
 	return s, log

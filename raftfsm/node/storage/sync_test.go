@@ -88,9 +88,11 @@ func TestSyncsOfRunningNode(t *testing.T) {
 		want      string
 	}{
 		{"append", 0, func(_ *Store, l Log) error { return appendNoop(l, 3) }, boltCommit},
-		{"append to the tail", tailFormat, func(_ *Store, l Log) error { return appendNoop(l, 3) }, "~raft.tail sync raft.tail"},
+		{"append to the tail", tailFormat, func(_ *Store, l Log) error { return appendNoop(l, 3) },
+			"~raft.tail sync raft.tail"},
 		{"term", tailFormat, func(_ *Store, l Log) error { return l.Stable.SetUint64(keyCurrentTerm, 3) }, boltCommit},
-		{"vote", tailFormat, func(_ *Store, l Log) error { return l.Stable.Set(keyVoteCandidate, []byte("b")) }, boltCommit},
+		{"vote", tailFormat,
+			func(_ *Store, l Log) error { return l.Stable.Set(keyVoteCandidate, []byte("b")) }, boltCommit},
 		{"compaction", 0, func(_ *Store, l Log) error { return l.Entries.DeleteRange(1, 1) }, boltCommit},
 		{"checkpoint", tailFormat, func(s *Store, _ Log) error { return s.Close() }, boltCommit + newGeneration},
 		{"claim", 0, func(s *Store, _ Log) error { return s.WriteClaim("b") }, "+other-cluster sync ."},
@@ -222,8 +224,14 @@ func TestSyncsOfRecovery(t *testing.T) {
 			stopped, err := OpenStopped(dir)
 			must.OK(t, err)
 			t.Cleanup(stopped.Close)
-			seed := Seed{codec.Header{Index: 9, Term: 2, Cluster: "c"}, engine.NewStore(), &codec.Cluster{Format: engine.NewestFormat}}
-			return func() error { return stopped.Replace(Identity{Format: plainVersion, Cluster: "c", Node: "a"}, seed) }
+			seed := Seed{
+				codec.Header{Index: 9, Term: 2, Cluster: "c"},
+				engine.NewStore(),
+				&codec.Cluster{Format: engine.NewestFormat},
+			}
+			return func() error {
+				return stopped.Replace(Identity{Format: plainVersion, Cluster: "c", Node: "a"}, seed)
+			}
 		})
 }
 

@@ -47,7 +47,10 @@ func (r *running) add(n int) {
 	r.t.Helper()
 	for range n {
 		last, err := r.log.Entries.LastIndex()
-		e := codec.Entry{Term: 2, Command: &engine.SetVal{ID: sequenceID, State: sequence.State{LastValue: int64(last + 1)}}}
+		e := codec.Entry{
+			Term:    2,
+			Command: &engine.SetVal{ID: sequenceID, State: sequence.State{LastValue: int64(last + 1)}},
+		}
 		must.OK(r.t, errors.Join(err, r.log.Entries.StoreLog(rafttest.Entry(r.t, last+1, e))))
 	}
 }
@@ -162,7 +165,8 @@ func TestUnusableTail(t *testing.T) {
 	r = run(t, r.crashed(), tailFormat)
 	r.add(2)
 
-	const damaged, mismatched = "raft.tail: the file is damaged", "raft.tail: the file does not match the rest of the Raft log"
+	const damaged, mismatched = "raft.tail: the file is damaged",
+		"raft.tail: the file does not match the rest of the Raft log"
 	for _, x := range []struct{ name, content, message string }{
 		{tailFile, "", damaged},
 		{tailFile, string(make([]byte, 1<<20)), damaged},
@@ -177,7 +181,8 @@ func TestUnusableTail(t *testing.T) {
 
 	c := r.crashed()
 	flip(t, filepath.Join(c, tailFile), 2*tail.BlockSize+60, 1) // The last record.
-	wantRefusal(t, c, Config{}, damaged+": the sector at offset 8192 does not match its checksum; nothing was changed. If this node")
+	wantRefusal(t, c, Config{},
+		damaged+": the sector at offset 8192 does not match its checksum; nothing was changed. If this node")
 	must.OK(t, os.Remove(filepath.Join(c, tailFile)))
 	wantRefusal(t, c, Config{}, "raft.tail: the file is missing")
 
@@ -209,7 +214,8 @@ func TestInterruptedTailCreation(t *testing.T) {
 
 		r.add(1)
 		if key, _ := marks(t, image); key != (at > 0) {
-			t.Errorf("at sync %d, the log file has the key: %v; it must be stored after the file's name is durable", at, key)
+			t.Errorf("at sync %d, the log file has the key: %v; it must be stored after the file's name is durable",
+				at, key)
 		}
 
 		if at == 0 {

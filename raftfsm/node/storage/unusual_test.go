@@ -54,17 +54,23 @@ func TestUnusualDataDirs(t *testing.T) {
 			must.OK(t, os.Mkdir(filepath.Join(dir, snapshotsDir, "1-3-1500000000000"), 0o700))
 		},
 		"a snapshot half written": func(t *testing.T, dir string) {
-			must.OK(t, os.CopyFS(filepath.Join(dir, snapshotsDir, "9-9999-1500000000000.tmp"), os.DirFS(filepath.Join(dir, snapshot))))
+			must.OK(t, os.CopyFS(filepath.Join(dir, snapshotsDir, "9-9999-1500000000000.tmp"),
+				os.DirFS(filepath.Join(dir, snapshot))))
 		},
 		"a snapshot without its files, the log being whole": func(t *testing.T, dir string) {
-			must.OK(t, os.Mkdir(filepath.Join(dir, snapshotsDir, fmt.Sprintf("%d-%d-1900000000000", term, found.last)), 0o700))
+			must.OK(t, os.Mkdir(filepath.Join(dir, snapshotsDir, fmt.Sprintf("%d-%d-1900000000000", term, found.last)),
+				0o700))
 		},
 		"a snapshot of a release without checksums of labels": func(t *testing.T, dir string) {
 			must.OK(t, os.Remove(filepath.Join(dir, snapshot, metaSumFile)))
 		},
 		"a damaged entry that the snapshot has": func(t *testing.T, dir string) {
 			inLog(t, dir, func(s *logStore) {
-				must.OK(t, s.file.StoreLogs([]*raft.Log{{Index: base - 10, Term: term, Extensions: []byte{1, 2, 3, 4}}}))
+				must.OK(t, s.file.StoreLogs([]*raft.Log{{
+					Index:      base - 10,
+					Term:       term,
+					Extensions: []byte{1, 2, 3, 4},
+				}}))
 			})
 		},
 	} {
@@ -111,7 +117,9 @@ func TestSnapshotOverAnotherLog(t *testing.T) {
 
 	want := snapshot(t, copyDataDir(t, dir))
 	for name, list := range map[string][]*raft.Log{
-		"shorter": rafttest.Noops(base-100, base-1, term), "as long": rafttest.Noops(base-100, base, term-1), "longer": rafttest.Noops(base-100, base+100, term-1),
+		"shorter": rafttest.Noops(base-100, base-1, term),
+		"as long": rafttest.Noops(base-100, base, term-1),
+		"longer":  rafttest.Noops(base-100, base+100, term-1),
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := copyDataDir(t, dir)
@@ -161,8 +169,10 @@ func TestForeignOwner(t *testing.T) {
 		must.OK(t, os.Chmod(filepath.Join(dir, name), denied))
 		asOtherUser(func() {
 			_, err := Open(dir, Config{})
-			if err == nil || !strings.Contains(err.Error(), "must be owned by") || strings.Contains(err.Error(), "remove it from the cluster") {
-				t.Errorf("%s owned by another user: got %v, want an ownership error without advice to remove the node", name, err)
+			if err == nil || !strings.Contains(err.Error(), "must be owned by") ||
+				strings.Contains(err.Error(), "remove it from the cluster") {
+				t.Errorf("%s owned by another user: got %v, want an ownership error without advice to remove the node",
+					name, err)
 			}
 		})
 	}

@@ -21,7 +21,10 @@ func TestDamagedKeyedEntry(t *testing.T) {
 	dir, want := usedDataDir(t)
 	base, term := survey(t, dir).base()
 	call := engine.KeyCall{ID: sequenceID, Keys: slices.Repeat([]string{"acme/2026"}, 4000)}
-	plain := rafttest.Entry(t, 0, codec.Entry{Term: term, Command: &engine.Allocate{Calls: []engine.KeyCall{call}}}).Data
+	plain := rafttest.Entry(t, 0, codec.Entry{
+		Term:    term,
+		Command: &engine.Allocate{Calls: []engine.KeyCall{call}},
+	}).Data
 
 	damaged := func(index uint64, data []byte, onDisk bool) string {
 		dir := copyDataDir(t, dir)

@@ -35,7 +35,13 @@ func (c *crashing) SetUint64(key []byte, v uint64) error {
 
 // askVote starts raft as node A on the given stores, and reports whether it grants its vote to a candidate, which has the
 // given ID and address.
-func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candidate, address string, term, lastIndex, lastTerm uint64) bool {
+func askVote(
+	t *testing.T,
+	logs *raft.InmemStore,
+	stable raft.StableStore,
+	candidate, address string,
+	term, lastIndex, lastTerm uint64,
+) bool {
 	t.Helper()
 
 	_, a := raft.NewInmemTransport("A")
@@ -72,7 +78,11 @@ func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candi
 func TestCrashWhileVoting(t *testing.T) {
 	for writes := range 5 {
 		store := raft.NewInmemStore()
-		members := raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "X", Address: "X"}, {ID: "Y", Address: "Y"}}}
+		members := raft.Configuration{Servers: []raft.Server{
+			{ID: "A", Address: "A"},
+			{ID: "X", Address: "X"},
+			{ID: "Y", Address: "Y"},
+		}}
 		logs := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)}}
 		for i := uint64(2); i <= 10; i++ {
 			logs = append(logs, &raft.Log{Index: i, Term: 3, Type: raft.LogNoop})
@@ -99,7 +109,12 @@ func TestCrashWhileVoting(t *testing.T) {
 // Y takes the address of X within the term in which A has voted for X.
 func TestOneVoteInATerm(t *testing.T) {
 	store := raft.NewInmemStore()
-	must.OK(t, store.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("A", "X", "Y")}))
+	must.OK(t, store.StoreLog(&raft.Log{
+		Index: 1,
+		Term:  1,
+		Type:  raft.LogConfiguration,
+		Data:  rafttest.Members("A", "X", "Y"),
+	}))
 	votes := &voteStore{StableStore: store}
 	x := askVote(t, store, votes, "X", "shared", 2, 1, 1)
 	y := askVote(t, store, votes, "Y", "shared", 2, 1, 1)

@@ -105,7 +105,8 @@ func TestTarget(t *testing.T) {
 		{"only a slow node is up", "", "C", func(l *leader) { l.b.down, l.c.slow = true, true }},
 		{"all are down", "", "no other voter is reachable", func(l *leader) { l.b.down, l.c.down = true, true }},
 		{"the named node is down", "B", `node "B" at b is unreachable`, func(l *leader) { l.b.down = true }},
-		{"the named node differs", "B", `the data of node "B" at b differs from the leader's`, func(l *leader) { l.b.differs = true }},
+		{"the named node differs", "B", `the data of node "B" at b differs from the leader's`,
+			func(l *leader) { l.b.differs = true }},
 	} {
 		withLeader(t, func(t *testing.T, l *leader) {
 			l.b.index.Store(lastIndex - 1)
@@ -147,8 +148,10 @@ func TestTargetHasTheLastEntryBeforeItsElection(t *testing.T) {
 func TestFailedTransferEndsAndAllowsAppends(t *testing.T) {
 	for want, inject := range map[string]func(*leader){
 		"has not caught up": func(l *leader) { l.b.index.Store(1) },
-		"refused":           func(l *leader) { l.timeoutNow = func(raft.Server) error { return errors.New("refused") } },
-		"was not elected":   func(l *leader) { l.timeoutNow = func(raft.Server) error { return nil } },
+		"refused": func(l *leader) {
+			l.timeoutNow = func(raft.Server) error { return errors.New("refused") }
+		},
+		"was not elected": func(l *leader) { l.timeoutNow = func(raft.Server) error { return nil } },
 	} {
 		withLeader(t, func(t *testing.T, l *leader) {
 			inject(l)
@@ -163,7 +166,8 @@ func TestFailedTransferEndsAndAllowsAppends(t *testing.T) {
 
 			began := time.Now()
 			err := l.Transfer(term, "B")
-			if err == nil || !strings.Contains(err.Error(), want) || time.Since(began) > 3*time.Second || l.Successor() != "" {
+			if err == nil || !strings.Contains(err.Error(), want) || time.Since(began) > 3*time.Second ||
+				l.Successor() != "" {
 				t.Errorf("got %v after %v, and the successor %q; want %q", err, time.Since(began), l.Successor(), want)
 			}
 
@@ -177,7 +181,8 @@ func TestDepartureLastsUntilTheNodeRestarts(t *testing.T) {
 		want := func(step string, quorum bool) {
 			t.Helper()
 			if l.QuorumWithout(term, "B") != quorum || l.OthersStay(term) != quorum {
-				t.Errorf("%s: a quorum without B: %t; without A: %t", step, l.QuorumWithout(term, "B"), l.OthersStay(term))
+				t.Errorf("%s: a quorum without B: %t; without A: %t",
+					step, l.QuorumWithout(term, "B"), l.OthersStay(term))
 			}
 		}
 

@@ -51,7 +51,12 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 			From: id,
 			Cuts: &c.cuts,
 			NetworkTransport: raft.NewNetworkTransportWithConfig(
-				&raft.NetworkTransportConfig{Stream: stream{network.Boot(id)}, MaxPool: 3, Timeout: time.Second, Logger: hclog.NewNullLogger()}),
+				&raft.NetworkTransportConfig{
+					Stream:  stream{network.Boot(id)},
+					MaxPool: 3,
+					Timeout: time.Second,
+					Logger:  hclog.NewNullLogger(),
+				}),
 		}
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: transports[id].LocalAddr()})
 	}
@@ -71,7 +76,8 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		store := raft.NewInmemStore()
 		snapshots := raft.NewInmemSnapshotStore()
 		trans := wrap(transports[string(s.ID)])
-		if err := raft.BootstrapCluster(config, store, store, snapshots, trans, raft.Configuration{Servers: servers}); err != nil {
+		if err := raft.BootstrapCluster(config, store, store, snapshots, trans,
+			raft.Configuration{Servers: servers}); err != nil {
 			t.Fatal(err)
 		}
 

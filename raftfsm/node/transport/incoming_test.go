@@ -25,7 +25,11 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		c := raft.DefaultConfig()
 		c.LocalID = "near"
 		c.LogOutput = io.Discard
-		members := raft.Configuration{Servers: []raft.Server{{ID: "near", Address: "near"}, {ID: "lost", Address: "lost"}, {ID: "next", Address: "next"}}}
+		members := raft.Configuration{Servers: []raft.Server{
+			{ID: "near", Address: "near"},
+			{ID: "lost", Address: "lost"},
+			{ID: "next", Address: "next"},
+		}}
 		store := raft.NewInmemStore()
 		snapshots := raft.NewInmemSnapshotStore()
 		must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, members))
@@ -56,7 +60,8 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 
 		w.Attach(r)
 		var answer raft.RequestPreVoteResponse
-		for begun := time.Now(); !answer.Granted && time.Since(begun) < 10*c.HeartbeatTimeout; time.Sleep(c.ElectionTimeout) {
+		for begun := time.Now(); !answer.Granted &&
+			time.Since(begun) < 10*c.HeartbeatTimeout; time.Sleep(c.ElectionTimeout) {
 			must.OK(t, others.RequestPreVote("near", "near", &raft.RequestPreVoteRequest{
 				RPCHeader:    header("next"),
 				Term:         r.CurrentTerm() + 1,
@@ -93,7 +98,8 @@ func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 		results := make(chan error, 2)
 
 		go func() {
-			results <- far.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{Size: 12}, &raft.InstallSnapshotResponse{}, from)
+			results <- far.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{Size: 12},
+				&raft.InstallSnapshotResponse{}, from)
 		}()
 
 		if _, err := to.Write([]byte("one ")); err != nil { // The transfer has started.
@@ -101,7 +107,8 @@ func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 		}
 
 		go func() {
-			results <- far.AppendEntries("near", "near", &raft.AppendEntriesRequest{Term: 4}, &raft.AppendEntriesResponse{})
+			results <- far.AppendEntries("near", "near", &raft.AppendEntriesRequest{Term: 4},
+				&raft.AppendEntriesResponse{})
 		}()
 
 		rpc := <-w.Consumer()
@@ -187,7 +194,11 @@ func TestLateSnapshotKeepsNewerMembers(t *testing.T) {
 			defer func() { must.OK(t, r.Shutdown().Error()) }()
 
 			w.Attach(r)
-			servers := []raft.Server{{ID: "near", Address: "near"}, {ID: "far", Address: "far"}, {ID: "new", Address: "new"}}
+			servers := []raft.Server{
+				{ID: "near", Address: "near"},
+				{ID: "far", Address: "far"},
+				{ID: "new", Address: "new"},
+			}
 			members := func(n int) []byte { return raft.EncodeConfiguration(raft.Configuration{Servers: servers[:n]}) }
 
 			entries := &raft.AppendEntriesRequest{

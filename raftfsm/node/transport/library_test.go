@@ -25,16 +25,22 @@ type scripted struct {
 	vote    func() error
 }
 
-func (s scripted) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) error {
+func (s scripted) AppendEntries(
+	_ raft.ServerID, _ raft.ServerAddress, a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse,
+) error {
 	s.entries(a)
 	return nil
 }
 
-func (s scripted) RequestVote(raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse) error {
+func (s scripted) RequestVote(
+	raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse,
+) error {
 	return s.vote()
 }
 
-func (s scripted) RequestPreVote(raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error {
+func (s scripted) RequestPreVote(
+	raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse,
+) error {
 	return s.vote()
 }
 
@@ -45,7 +51,8 @@ func soleVoter(t *testing.T, w *Transport) *raft.Raft {
 	snapshots := raft.NewInmemSnapshotStore()
 	c.LocalID = "near"
 	c.LogOutput = io.Discard
-	must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, raft.Configuration{Servers: []raft.Server{{ID: "near", Address: "near"}}}))
+	must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w,
+		raft.Configuration{Servers: []raft.Server{{ID: "near", Address: "near"}}}))
 	r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, r.Shutdown().Error()) })
@@ -59,15 +66,24 @@ func soleVoter(t *testing.T, w *Transport) *raft.Raft {
 func TestRequestsAreCutToSize(t *testing.T) {
 	for size, want := range map[int]int{1: 4, maxMessageBytes / 2: 2, 2 * maxMessageBytes: 1} {
 		sent := 0
-		w := New(scripted{Network: Loopback("near"), entries: func(a *raft.AppendEntriesRequest) { sent = len(a.Entries) }}, Config{})
-		request := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, PrevLogTerm: 1, Entries: rafttest.Noops(5, 8, 1)}
+		w := New(scripted{
+			Network: Loopback("near"),
+			entries: func(a *raft.AppendEntriesRequest) { sent = len(a.Entries) },
+		}, Config{})
+		request := &raft.AppendEntriesRequest{
+			Term:         1,
+			PrevLogEntry: 4,
+			PrevLogTerm:  1,
+			Entries:      rafttest.Noops(5, 8, 1),
+		}
 		for _, e := range request.Entries {
 			e.Data = make([]byte, size)
 		}
 
 		must.OK(t, errors.Join(w.AppendEntries("far", "far", request, &raft.AppendEntriesResponse{}), w.Close()))
 		if sent != want || len(request.Entries) != want {
-			t.Errorf("entries of %d bytes: %d were sent, and the library counts %d; want %d", size, sent, len(request.Entries), want)
+			t.Errorf("entries of %d bytes: %d were sent, and the library counts %d; want %d",
+				size, sent, len(request.Entries), want)
 		}
 	}
 }
@@ -103,7 +119,8 @@ func TestVoteRequestsOutlastClosedConnections(t *testing.T) {
 			} {
 				attempts = 0
 				if err := send(); attempts != c.attempts || (err == nil) != (attempts > c.failures) {
-					t.Errorf("%s: the %s returned %v after %d attempts, want %d attempts", name, kind, err, attempts, c.attempts)
+					t.Errorf("%s: the %s returned %v after %d attempts, want %d attempts",
+						name, kind, err, attempts, c.attempts)
 				}
 			}
 		})
@@ -152,10 +169,14 @@ func TestElectionStartsAtOnce(t *testing.T) {
 
 func TestSilentRemovedNodeGetsNoRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := New(scripted{Network: Loopback("near"), entries: func(*raft.AppendEntriesRequest) { t.Error("a request was sent") }}, Config{})
+		w := New(scripted{
+			Network: Loopback("near"),
+			entries: func(*raft.AppendEntriesRequest) { t.Error("a request was sent") },
+		}, Config{})
 		r := soleVoter(t, w)
 		time.Sleep(time.Minute)
-		err := w.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: r.CurrentTerm()}, &raft.AppendEntriesResponse{})
+		err := w.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: r.CurrentTerm()},
+			&raft.AppendEntriesResponse{})
 		if err != errNotMember {
 			t.Errorf("a heartbeat returned %v", err)
 		}

@@ -17,7 +17,12 @@ import (
 func TestRedundantRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r followerProgress
-		entries := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5}, {Index: 6}}}
+		entries := &raft.AppendEntriesRequest{
+			Term:              3,
+			PrevLogEntry:      4,
+			LeaderCommitIndex: 4,
+			Entries:           []*raft.Log{{Index: 5}, {Index: 6}},
+		}
 		commit := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 6, LeaderCommitIndex: 6}
 		heartbeat := &raft.AppendEntriesRequest{Term: 3}
 		yes := &raft.AppendEntriesResponse{Term: 3, Success: true}

@@ -33,7 +33,12 @@ func withPair(t *testing.T, test func(*testing.T, *pair)) {
 		_, p.far = raft.NewInmemTransport("far")
 		p.far.Connect("near", near)
 		near.Connect("far", p.far)
-		must.OK(t, store.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("near", "far", "third")}))
+		must.OK(t, store.StoreLog(&raft.Log{
+			Index: 1,
+			Term:  1,
+			Type:  raft.LogConfiguration,
+			Data:  rafttest.Members("near", "far", "third"),
+		}))
 		must.OK(t, store.StoreLogs(rafttest.Commands(2, 3, 2)))
 		must.OK(t, store.SetUint64([]byte("CurrentTerm"), 2))
 		p.near = New(near, Config{})
@@ -91,10 +96,17 @@ func TestLeaderCommitsOnlyVerifiedEntries(t *testing.T) {
 			entries      []*raft.Log
 			commit, want uint64
 		}{{nil, 9, 2}, {rafttest.Commands(3, 4, 2), 9, 4}, {rafttest.Commands(3, 4, 2), 3, 3}, {large, 4, 3}} {
-			a := &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 2, PrevLogTerm: 2, Entries: x.entries, LeaderCommitIndex: x.commit}
+			a := &raft.AppendEntriesRequest{
+				Term:              2,
+				PrevLogEntry:      2,
+				PrevLogTerm:       2,
+				Entries:           x.entries,
+				LeaderCommitIndex: x.commit,
+			}
 			got := p.sent(func() { _ = p.near.AppendEntries("far", "far", a, &raft.AppendEntriesResponse{}) })
 			if commit := got.(*raft.AppendEntriesRequest).LeaderCommitIndex; commit != x.want {
-				t.Errorf("%d entries with the commit index %d were sent with %d, want %d", len(x.entries), x.commit, commit, x.want)
+				t.Errorf("%d entries with the commit index %d were sent with %d, want %d",
+					len(x.entries), x.commit, commit, x.want)
 			}
 		}
 	})
@@ -104,11 +116,14 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
 		for term, want := range map[uint64]bool{1: false, 2: true} {
 			entries := p.sent(func() {
-				_ = p.near.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 1, PrevLogTerm: 1}, &raft.AppendEntriesResponse{})
+				_ = p.near.AppendEntries("far",
+					"far", &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 1, PrevLogTerm: 1},
+					&raft.AppendEntriesResponse{})
 			})
 
 			snapshot := p.sent(func() {
-				_ = p.near.InstallSnapshot("far", "far", &raft.InstallSnapshotRequest{Term: term}, &raft.InstallSnapshotResponse{}, strings.NewReader(""))
+				_ = p.near.InstallSnapshot("far", "far", &raft.InstallSnapshotRequest{Term: term},
+					&raft.InstallSnapshotResponse{}, strings.NewReader(""))
 			})
 			if (entries != nil) != want || (snapshot != nil) != want {
 				t.Errorf("a node in term 2 has sent %v and %v in term %d", entries, snapshot, term)
@@ -148,7 +163,8 @@ func TestFollowerRejectsDeposedLeader(t *testing.T) {
 func TestLateTimeoutNow(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
 		obeys := func(sender string) bool {
-			return p.far.TimeoutNow("near", "near", &raft.TimeoutNowRequest{RPCHeader: rafttest.Header(sender)}, &raft.TimeoutNowResponse{}) == nil
+			return p.far.TimeoutNow("near", "near", &raft.TimeoutNowRequest{RPCHeader: rafttest.Header(sender)},
+				&raft.TimeoutNowResponse{}) == nil
 		}
 
 		for p.State() != raft.Candidate {

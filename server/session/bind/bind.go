@@ -43,7 +43,8 @@ func ResultFormats(codes []int16, columns []query.Column) (datarow.Formats, erro
 		return nil, nil
 	}
 	if len(codes) > 1 && len(codes) != len(columns) {
-		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "bind message has %d result formats but query has %d columns", len(codes), len(columns))
+		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation,
+			"bind message has %d result formats but query has %d columns", len(codes), len(columns))
 	}
 
 	return slices.Clone(codes), nil
@@ -81,7 +82,8 @@ func (d Decoder) Arguments(m *pgproto3.Bind, types []pgtypes.OID) ([]pgtypes.Val
 		case format == pgproto3.BinaryFormat:
 			args[i], err = d.Field(types[i], raw, true)
 			if errors.Is(err, pgtypes.ErrBinaryLength) {
-				err = sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, "incorrect binary data format in bind parameter %d", i+1)
+				err = sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation,
+					"incorrect binary data format in bind parameter %d", i+1)
 			}
 		default:
 			err = datarow.Formats{format}.Check()
@@ -108,7 +110,9 @@ func (d Decoder) textArgument(typ pgtypes.OID, raw []byte) (v pgtypes.Value, err
 	}
 
 	text := string(raw)
-	v, err = namespace.WithRetry(d.Catalogs, func() (pgtypes.Value, error) { return namespace.InputText(d.Names, typ, text) })
+	v, err = namespace.WithRetry(d.Catalogs, func() (pgtypes.Value, error) {
+		return namespace.InputText(d.Names, typ, text)
+	})
 	return v, cmp.Or(err, d.hold(v, len(raw)))
 }
 

@@ -69,7 +69,8 @@ func TestArguments(t *testing.T) {
 		{pgtypes.Int2, 2, "", []byte("7"), "22023" + where, 0},
 	} {
 		d, s := newDecoder(x.encoding)
-		args, err := d.Arguments(&pgproto3.Bind{ParameterFormatCodes: []int16{x.format}, Parameters: [][]byte{x.raw}}, []pgtypes.OID{x.typ})
+		args, err := d.Arguments(&pgproto3.Bind{ParameterFormatCodes: []int16{x.format}, Parameters: [][]byte{x.raw}},
+			[]pgtypes.OID{x.typ})
 		input := string(x.raw)
 		got := "NULL"
 		clear(x.raw) // The next message overwrites the buffer.
@@ -81,7 +82,8 @@ func TestArguments(t *testing.T) {
 		}
 
 		if got != x.want || s.retries != x.retries {
-			t.Errorf("%q in format %d: got %s after %d retries, want %s after %d", input, x.format, got, s.retries, x.want, x.retries)
+			t.Errorf("%q in format %d: got %s after %d retries, want %s after %d",
+				input, x.format, got, s.retries, x.want, x.retries)
 		}
 	}
 }

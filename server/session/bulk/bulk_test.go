@@ -54,8 +54,12 @@ func newSession(t *testing.T) *session {
 	return s
 }
 
-func (s *session) Database() *engine.Database                { return s.db }
-func (s *session) Client() copyio.Client                     { return copyio.Client{Conn: &s.client, Statement: &s.client} }
+func (s *session) Database() *engine.Database { return s.db }
+
+func (s *session) Client() copyio.Client {
+	return copyio.Client{Conn: &s.client, Statement: &s.client}
+}
+
 func (s *session) Restore() *dump.Restore                    { return nil }
 func (s *session) KeyBatches(*engine.Table) *keyload.Batches { return nil }
 func (s *session) CreateFailed(name parser.RangeVar) bool    { return name.Name == "failed" }
@@ -185,7 +189,8 @@ func TestCopyFrom(t *testing.T) {
 		s.data = c.data
 
 		n, err := Copy(s, parse[*parser.CopyStmt](t, "COPY t FROM STDIN (FORMAT csv"+c.options+")"))
-		if (err == nil && (c.where != "" || int(n) != len(s.rows))) || (err != nil && (c.where == "" || sqlstate.From(err).Where != c.where)) {
+		if (err == nil && (c.where != "" || int(n) != len(s.rows))) ||
+			(err != nil && (c.where == "" || sqlstate.From(err).Where != c.where)) {
 			t.Errorf("%+v: %d rows, error %#v", c, n, err)
 		}
 		if got := strings.Join(s.rows, " "); got != c.rows || len(s.notices) != c.notices || !s.closed {
@@ -235,11 +240,16 @@ func (r *textRows) Next() (row []pgtypes.Value, err error) {
 func (r *textRows) Close() {}
 
 func TestCreateTableAs(t *testing.T) {
-	for sql, want := range map[string][]string{"CREATE TABLE t AS TABLE u": {"x", "y"}, "CREATE TABLE t AS TABLE u WITH NO DATA": nil} {
+	for sql, want := range map[string][]string{
+		"CREATE TABLE t AS TABLE u":              {"x", "y"},
+		"CREATE TABLE t AS TABLE u WITH NO DATA": nil,
+	} {
 		s := newSession(t)
-		filled, n, err := CreateTableAs(s, parse[*parser.CreateTableAsStmt](t, sql), make([]query.Column, 2), &textRows{"x", "y"})
+		filled, n, err := CreateTableAs(s, parse[*parser.CreateTableAsStmt](t, sql),
+			make([]query.Column, 2), &textRows{"x", "y"})
 		stores := want != nil
-		if err != nil || n != len(want) || !slices.Equal(s.rows, want) || (filled != nil) != stores || s.isNew != stores {
+		if err != nil || n != len(want) || !slices.Equal(s.rows, want) ||
+			(filled != nil) != stores || s.isNew != stores {
 			t.Errorf("%s: %d, %v, rows %q", sql, n, err, s.rows)
 		}
 	}

@@ -159,7 +159,8 @@ func openable(src *relation) error {
 func checkPrivileges(s Names, src *relation, copied []string, from bool) error {
 	switch {
 	case src.system && from && !s.CurrentRole().Superuser:
-		return namespace.Denied("permission denied for %s %s", map[byte]string{'r': "table", 'v': "view"}[src.kind], src.name)
+		return namespace.Denied("permission denied for %s %s",
+			map[byte]string{'r': "table", 'v': "view"}[src.kind], src.name)
 	case src.system:
 		return nil
 	}
@@ -191,7 +192,8 @@ func checkWhere(s Session, c *parser.CopyStmt, src *relation) error {
 		return nil
 	}
 	if links := parser.NodesIn[*parser.SubLink](c.Where); len(links) > 0 {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition").At(int(links[0].Pos))
+		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition").
+			At(int(links[0].Pos))
 	}
 
 	from := *c.Relation
@@ -219,7 +221,8 @@ func (src *relation) checkGenerated(where parser.Expr) error {
 			name = src.generated[0]
 		}
 		if slices.Contains(src.generated, name) {
-			return sqlstate.New(sqlstate.InvalidColumnReference, "generated columns are not supported in COPY FROM WHERE conditions").
+			return sqlstate.New(sqlstate.InvalidColumnReference,
+				"generated columns are not supported in COPY FROM WHERE conditions").
 				WithDetail("Column \"%s\" is a generated column.", name)
 		}
 	}
@@ -238,7 +241,8 @@ func checkKind(src *relation, from bool) error {
 
 	switch src.kind {
 	case 'v':
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "cannot copy %s view \"%s\"", direction, src.name).WithHint("%s", hint)
+		return sqlstate.Errorf(sqlstate.WrongObjectType, "cannot copy %s view \"%s\"", direction, src.name).
+			WithHint("%s", hint)
 	case 'S':
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "cannot copy %s sequence \"%s\"", direction, src.name)
 	case 'r', 0:

@@ -103,7 +103,9 @@ func skipRows(r *dump.Restore, why error, discard func() error) error {
 }
 
 // copyRows inserts the rows that the client sends.
-func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relation, copied []string) (_ uint64, err error) {
+func copyRows(
+	s Session, c *parser.CopyStmt, o *copyformat.Options, src *relation, copied []string,
+) (_ uint64, err error) {
 	l := &loader{s: s, options: o, table: src.name, columns: copied, read: s.Client().NewReader(o, src.name)}
 	defer l.read.Close()
 
@@ -122,7 +124,8 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 	table, _ := s.Database().TableByOID(src.oid)
 	l.keys = s.KeyBatches(table)
 
-	l.to, l.types, err = newInserter(s, &parser.InsertStmt{Relation: *c.Relation, Where: c.Where, Defaults: o.HasDefault}, table, copied, false)
+	l.to, l.types, err = newInserter(s,
+		&parser.InsertStmt{Relation: *c.Relation, Where: c.Where, Defaults: o.HasDefault}, table, copied, false)
 	if err != nil {
 		return 0, instead(err)
 	}
@@ -189,7 +192,8 @@ func (l *loader) insertRows() error {
 // to. It expects the columns in the order of a dump: the sequence, the key, and last the value.
 func (l *loader) readLostKeys() {
 	last := len(l.columns) - 1
-	for more := last >= 2 && l.columns[0] == "sequence" && l.columns[1] == "key"; more && l.s.Client().Statement.Interrupted() == nil; more, _ = l.read.Next() {
+	for more := last >= 2 && l.columns[0] == "sequence" && l.columns[1] == "key"; more &&
+		l.s.Client().Statement.Interrupted() == nil; more, _ = l.read.Next() {
 		_ = l.readLostKey(last) // A row that cannot be read names no sequence.
 	}
 }
@@ -273,7 +277,8 @@ func (l *loader) setValue(i int, f copyformat.Field) error {
 func (l *loader) skipRow(i int, f copyformat.Field) error {
 	l.skipped++
 	if l.options.Verbose {
-		n := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "skipping row due to data type incompatibility at line %d for column \"%s\": %s",
+		n := sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"skipping row due to data type incompatibility at line %d for column \"%s\": %s",
 			l.read.Line(), l.columns[i], f)
 		n.Where = "COPY " + l.table
 		l.s.Notice(n)
@@ -284,7 +289,8 @@ func (l *loader) skipRow(i int, f copyformat.Field) error {
 		return err
 	}
 	if limit := l.options.RejectLimit; limit > 0 && l.skipped > limit {
-		return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "skipped more than REJECT_LIMIT (%d) rows due to data type incompatibility", limit)
+		return sqlstate.Errorf(sqlstate.InvalidTextRepresentation,
+			"skipped more than REJECT_LIMIT (%d) rows due to data type incompatibility", limit)
 	}
 
 	return nil
@@ -300,7 +306,8 @@ func (l *loader) reportSkippedRows() {
 		rows = "row was"
 	}
 
-	l.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%d %s skipped due to data type incompatibility", l.skipped, rows))
+	l.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%d %s skipped due to data type incompatibility",
+		l.skipped, rows))
 }
 
 // withContext returns err with a CONTEXT that gives the position in the data.

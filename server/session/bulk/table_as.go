@@ -9,7 +9,9 @@ import (
 
 // CreateTableAs creates the table of CREATE TABLE AS or SELECT INTO, and inserts the rows, which have the given columns.
 // It returns a nil table if the statement stores no rows, because of WITH NO DATA or IF NOT EXISTS.
-func CreateTableAs(s Session, c *parser.CreateTableAsStmt, columns []query.Column, rows query.Rows) (*engine.Table, int, error) {
+func CreateTableAs(
+	s Session, c *parser.CreateTableAsStmt, columns []query.Column, rows query.Rows,
+) (*engine.Table, int, error) {
 	if len(c.Columns) > len(columns) {
 		return nil, 0, sqlstate.New(sqlstate.SyntaxError, "too many column names were specified")
 	}
@@ -38,7 +40,8 @@ func storeRows(s Session, t *engine.Table, rows query.Rows) (int, error) {
 		names[i] = t.Columns[i].Name
 	}
 
-	to, _, err := newInserter(s, &parser.InsertStmt{Relation: parser.RangeVar{Schema: schema.Name, Name: t.Name}}, t, names, true)
+	to, _, err := newInserter(s, &parser.InsertStmt{Relation: parser.RangeVar{Schema: schema.Name, Name: t.Name}},
+		t, names, true)
 	if err != nil {
 		return 0, err
 	}

@@ -138,12 +138,14 @@ func (c *Claim) checkRows(excess, temporary, reserve int64) *sqlstate.Error {
 	grows, usedReserve := excess-temporary-c.dropped > 0, min(max(0, c.committed-l.max), l.reserve())
 	switch {
 	case grows && live > l.max+reserve:
-		return sqlstate.Errorf(sqlstate.OutOfMemory, "out of table memory: the limit for all tables together is %s", budget.Size(l.max)).
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "out of table memory: the limit for all tables together is %s",
+			budget.Size(l.max)).
 			WithHint("seqd is designed for small tables, such as test fixtures. Keep application data in your main database, or increase --table-memory. " +
 				"pg_total_relation_size shows the size of a table.")
 	case versions > 2*l.max+usedReserve+reserve:
 		return sqlstate.New(sqlstate.OutOfMemory, "out of table memory: open transactions keep too many row versions").
-			WithDetail("The old and new versions of all rows together can use at most twice the table memory limit. That limit is %s.", budget.Size(l.max)).
+			WithDetail("The old and new versions of all rows together can use at most twice the table memory limit. That limit is %s.",
+				budget.Size(l.max)).
 			WithHint("Commit more often, release savepoints that are no longer needed, or increase --table-memory.")
 	}
 
@@ -228,7 +230,9 @@ func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, *sqlst
 
 // errCatalogFull returns the error for a change that exceeds --catalog-memory. The argument comes from objectReserve.
 func (c *Claim) errCatalogFull(why string) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of catalog memory: the limit for all object definitions together is %s", budget.Size(c.limits.catalog.max)).
+	return sqlstate.Errorf(sqlstate.OutOfMemory,
+		"out of catalog memory: the limit for all object definitions together is %s",
+		budget.Size(c.limits.catalog.max)).
 		WithDetail("%s", why).
 		WithHint("Drop objects or comments that are no longer needed, or increase --catalog-memory. pg_shdepend lists the objects of each role.")
 }

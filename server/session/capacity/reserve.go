@@ -57,7 +57,9 @@ func (l *limit[State]) describe(c *engine.Catalog, role engine.OID, total, growt
 //
 // This limit does not reject seqd.lease, so worker ID leases must not block definitions. The result leases is their size,
 // by which a change that adds no lease may also exceed the limit.
-func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, added int64) (room, leases int64, why string) {
+func (c *Claim) objectReserve(
+	old, next *engine.Catalog, creator engine.OID, added int64,
+) (room, leases int64, why string) {
 	l := &c.limits.catalog
 	before, after := engine.BytesByOwner(old, next)
 	after[creator] += added

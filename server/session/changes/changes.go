@@ -111,7 +111,10 @@ func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w
 	}
 
 	line := func(kind audit.Kind, f [2][]field) {
-		list = append(list, Change{kind, audit.Change{Action: "ALTER", Object: before.describe(was), Old: text(f[0]), New: text(f[1])}})
+		list = append(list, Change{
+			kind,
+			audit.Change{Action: "ALTER", Object: before.describe(was), Old: text(f[0]), New: text(f[1])},
+		})
 	}
 	if len(privileges[0]) > 0 {
 		line(audit.PrivilegeChange, privileges)

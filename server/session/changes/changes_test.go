@@ -25,7 +25,13 @@ func newStore(t *testing.T) *engine.Store {
 
 	store := engine.NewStore()
 	tx := engine.Begin(store.Catalog(), engine.PostgresDatabase, nil)
-	put(t, tx, &engine.Role{OID: joe, Name: "joe", Inherit: true, ConnectionLimit: -1, Password: "SCRAM-SHA-256$4096:first"})
+	put(t, tx, &engine.Role{
+		OID:             joe,
+		Name:            "joe",
+		Inherit:         true,
+		ConnectionLimit: -1,
+		Password:        "SCRAM-SHA-256$4096:first",
+	})
 	put(t, tx, &engine.Role{OID: ann, Name: "an\nn", ConnectionLimit: -1})
 	put(t, tx, &engine.Table{
 		OID:         items,
@@ -79,7 +85,8 @@ func TestOf(t *testing.T) {
 	rewrite := func(t *testing.T, tx *engine.Tx, increment int64, at sequence.State) {
 		s := *seq(tx)
 		s.Params.Increment = increment
-		err := tx.AlterSequence(&s, engine.Definition{Params: s.Params, State: at, Restarted: true}, engine.Position{Serial: 1})
+		err := tx.AlterSequence(&s, engine.Definition{Params: s.Params, State: at, Restarted: true},
+			engine.Position{Serial: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +134,8 @@ func TestOf(t *testing.T) {
 			"definition|ALTER|sequence public.orders|last_value=41 is_called=true|last_value=1 is_called=false",
 			"sequence moved back|ALTER|sequence public.orders|last_value=41 is_called=true|last_value=1 is_called=false",
 		}},
-		{"INCREMENT", func(t *testing.T, tx *engine.Tx) { rewrite(t, tx, 3, sequence.State{LastValue: 41, IsCalled: true}) },
+		{"INCREMENT",
+			func(t *testing.T, tx *engine.Tx) { rewrite(t, tx, 3, sequence.State{LastValue: 41, IsCalled: true}) },
 			[]string{"definition|ALTER|sequence public.orders|increment=1|increment=3"}},
 		{"a column's list", func(t *testing.T, tx *engine.Tx) {
 			table, _ := tx.Database().TableByOID(items)

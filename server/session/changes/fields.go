@@ -93,8 +93,14 @@ func (n names) fields(o engine.Object) []field {
 	case *engine.Setting:
 		return settingFields(o)
 	case *engine.DatabaseInfo:
-		return []field{quoted("name", o.Name), n.owner(o.Owner), n.acl(o.ACL), yesNo("allow_connections", o.AllowConnections),
-			number("connection_limit", int64(o.ConnectionLimit)), yesNo("is_template", o.IsTemplate)}
+		return []field{
+			quoted("name", o.Name),
+			n.owner(o.Owner),
+			n.acl(o.ACL),
+			yesNo("allow_connections", o.AllowConnections),
+			number("connection_limit", int64(o.ConnectionLimit)),
+			yesNo("is_template", o.IsTemplate),
+		}
 	case *engine.Type:
 		return n.typeFields(o)
 	case *engine.Function:
@@ -139,8 +145,8 @@ func roleFields(r *engine.Role) []field {
 		password = "set" // Never write the password verifier to the audit log.
 	}
 
-	return append(fields, number("connection_limit", int64(r.ConnectionLimit)), field{name: "password", value: password},
-		field{name: "valid_until", value: moment(r.ValidUntil)})
+	return append(fields, number("connection_limit", int64(r.ConnectionLimit)),
+		field{name: "password", value: password}, field{name: "valid_until", value: moment(r.ValidUntil)})
 }
 
 // passwordChanged reports whether a role's existing password was replaced by a different one.
@@ -173,10 +179,21 @@ func settingFields(s *engine.Setting) (fields []field) {
 
 func (n names) sequenceFields(s *engine.Sequence) []field {
 	p := &s.Params
-	fields := []field{quoted("name", s.Name), {name: "schema", value: n.schema(s.Schema)}, n.owner(s.Owner), n.acl(s.ACL),
-		{name: "type", value: p.Type.String()}, number("increment", p.Increment), number("minvalue", p.Min), number("maxvalue", p.Max),
-		number("start", p.Start), number("cache", p.Cache), yesNo("cycle", p.Cycle),
-		{name: "persistence", value: string(s.Persistence)}, {name: "owned_by", value: n.column(s.OwnedBy)}}
+	fields := []field{
+		quoted("name", s.Name),
+		{name: "schema", value: n.schema(s.Schema)},
+		n.owner(s.Owner),
+		n.acl(s.ACL),
+		{name: "type", value: p.Type.String()},
+		number("increment", p.Increment),
+		number("minvalue", p.Min),
+		number("maxvalue", p.Max),
+		number("start", p.Start),
+		number("cache", p.Cache),
+		yesNo("cycle", p.Cycle),
+		{name: "persistence", value: string(s.Persistence)},
+		{name: "owned_by", value: n.column(s.OwnedBy)},
+	}
 
 	// The option "audit" is an object of its own, and a change to it is logged separately.
 	for name, value := range seqlabel.Of(s, false).Logged {
@@ -198,9 +215,15 @@ func (n names) tableFields(t *engine.Table) []field {
 		constraints = append(constraints, t.Constraints[i].Name)
 	}
 
-	fields := []field{quoted("name", t.Name), {name: "schema", value: n.schema(t.Schema)}, n.owner(t.Owner), n.acl(t.ACL),
-		quoted("columns", strings.Join(columns, ", ")), quoted("constraints", strings.Join(constraints, ", ")),
-		{name: "persistence", value: string(t.Persistence)}}
+	fields := []field{
+		quoted("name", t.Name),
+		{name: "schema", value: n.schema(t.Schema)},
+		n.owner(t.Owner),
+		n.acl(t.ACL),
+		quoted("columns", strings.Join(columns, ", ")),
+		quoted("constraints", strings.Join(constraints, ", ")),
+		{name: "persistence", value: string(t.Persistence)},
+	}
 	for i := range t.Triggers {
 		x := &t.Triggers[i]
 		fields = append(fields, quoted("trigger("+strconv.Quote(x.Name)+")", n.trigger(x)))
@@ -229,7 +252,8 @@ func (n names) typeFields(t *engine.Type) []field {
 		for _, c := range d.Checks {
 			checks = append(checks, c.Name)
 		}
-		return append(list, yesNo("not_null", d.NotNull), quoted("default", d.Default), quoted("constraints", strings.Join(checks, ",")))
+		return append(list, yesNo("not_null", d.NotNull), quoted("default", d.Default),
+			quoted("constraints", strings.Join(checks, ",")))
 	}
 
 	labels := make([]string, len(t.Labels))
@@ -243,10 +267,18 @@ func (n names) typeFields(t *engine.Type) []field {
 // functionFields returns the properties of a function. The body can be long and can contain secrets, so only its
 // hash is logged.
 func (n names) functionFields(f *engine.Function) []field {
-	fields := []field{quoted("name", f.Name), {name: "schema", value: n.schema(f.Schema)}, n.owner(f.Owner), n.acl(f.ACL),
-		quoted("language", f.Language), {name: "volatility", value: string(f.Volatility)}, yesNo("strict", f.Strict),
-		{name: "security_definer", value: strconv.FormatBool(f.SecurityDefiner), privilege: true}, yesNo("leakproof", f.Leakproof),
-		{name: "body_sha256", value: fmt.Sprintf("%x", sha256.Sum256([]byte(f.Source())))}}
+	fields := []field{
+		quoted("name", f.Name),
+		{name: "schema", value: n.schema(f.Schema)},
+		n.owner(f.Owner),
+		n.acl(f.ACL),
+		quoted("language", f.Language),
+		{name: "volatility", value: string(f.Volatility)},
+		yesNo("strict", f.Strict),
+		{name: "security_definer", value: strconv.FormatBool(f.SecurityDefiner), privilege: true},
+		yesNo("leakproof", f.Leakproof),
+		{name: "body_sha256", value: fmt.Sprintf("%x", sha256.Sum256([]byte(f.Source())))},
+	}
 	for _, p := range f.Settings {
 		fields = append(fields, quoted("set("+p.Name+")", p.Value))
 	}
@@ -256,5 +288,6 @@ func (n names) functionFields(f *engine.Function) []field {
 
 // trigger describes the function, the type (pg_trigger.tgtype) and the state of a trigger.
 func (n names) trigger(x *engine.Trigger) string {
-	return fmt.Sprintf("%s type %d enabled %c", n.describeTarget(engine.ClassFunction, x.Function, 0), x.Type, x.Enabled)
+	return fmt.Sprintf("%s type %d enabled %c",
+		n.describeTarget(engine.ClassFunction, x.Function, 0), x.Type, x.Enabled)
 }

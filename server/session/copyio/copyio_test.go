@@ -91,11 +91,15 @@ func TestReader(t *testing.T) {
 		rows int
 		code sqlstate.Code
 	}{
-		"Flush and Sync are ignored": {script{in: messages{data("1\n2"), &pgproto3.Flush{}, &pgproto3.Sync{}, data("\n3\n"), done}}, 3, ""},
-		"CopyFail":                   {script{in: messages{data("1\n"), &pgproto3.CopyFail{}}}, 1, sqlstate.QueryCanceled},
-		"another message":            {script{in: messages{data("1\n"), &pgproto3.Query{}}}, 1, sqlstate.ProtocolViolation},
-		"disconnection":              {script{in: messages{data("1\n")}}, 1, sqlstate.ConnectionFailure},
-		"termination":                {script{interrupted: sqlstate.Fatalf(sqlstate.AdminShutdown, "terminated")}, 0, sqlstate.AdminShutdown},
+		"Flush and Sync are ignored": {script{in: messages{data("1\n2"), &pgproto3.Flush{},
+			&pgproto3.Sync{}, data("\n3\n"), done}}, 3, ""},
+		"CopyFail": {script{in: messages{data("1\n"), &pgproto3.CopyFail{}}},
+			1, sqlstate.QueryCanceled},
+		"another message": {script{in: messages{data("1\n"), &pgproto3.Query{}}},
+			1, sqlstate.ProtocolViolation},
+		"disconnection": {script{in: messages{data("1\n")}}, 1, sqlstate.ConnectionFailure},
+		"termination": {script{interrupted: sqlstate.Fatalf(sqlstate.AdminShutdown, "terminated")},
+			0, sqlstate.AdminShutdown},
 	} {
 		r := Client{&c.script, &c.script}.NewReader(oneColumn(t, true), "t")
 		rows := -1

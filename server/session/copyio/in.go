@@ -134,7 +134,8 @@ func (c Client) receive(where func() string) (data []byte, done bool, err error)
 			return nil, false, broken.Unwrap()
 		}
 		if err != nil {
-			return nil, false, sqlstate.Fatalf(sqlstate.ConnectionFailure, "unexpected EOF on client connection with an open transaction")
+			return nil, false, sqlstate.Fatalf(sqlstate.ConnectionFailure,
+				"unexpected EOF on client connection with an open transaction")
 		}
 
 		switch msg := msg.(type) {
@@ -148,10 +149,12 @@ func (c Client) receive(where func() string) (data []byte, done bool, err error)
 			// A client sends Flush or Sync here if it did not know that its statement was a COPY. PostgreSQL also
 			// ignores them.
 		default:
-			e := sqlstate.Errorf(sqlstate.ProtocolViolation, "unexpected message type 0x%02X during COPY from stdin", c.Conn.Message()[0])
+			e := sqlstate.Errorf(sqlstate.ProtocolViolation, "unexpected message type 0x%02X during COPY from stdin",
+				c.Conn.Message()[0])
 			e.Where = where()
 			_ = c.Conn.SendError(e)
-			return nil, false, sqlstate.Fatalf(sqlstate.ProtocolViolation, "terminating connection because protocol synchronization was lost")
+			return nil, false, sqlstate.Fatalf(sqlstate.ProtocolViolation,
+				"terminating connection because protocol synchronization was lost")
 		}
 	}
 }

@@ -361,7 +361,8 @@ func (c *Cursor) Persist() error {
 		}
 
 		if len(c.rows)*max(1, len(row)) >= maxKept {
-			return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "cursor \"%s\" has too many rows (%d) to remain open after the transaction", c.name, len(c.rows))
+			return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+				"cursor \"%s\" has too many rows (%d) to remain open after the transaction", c.name, len(c.rows))
 		}
 	}
 

@@ -35,7 +35,8 @@ func TestRowsFromTemplate(t *testing.T) {
 			}
 
 			const before = "what is there already"
-			if got, want := AppendInt8Rows([]byte(before), values, formats.Binary(0)), before+string(bytes.Join(rows, nil)); string(got) != want {
+			if got, want := AppendInt8Rows([]byte(before), values, formats.Binary(0)),
+				before+string(bytes.Join(rows, nil)); string(got) != want {
 				t.Fatalf("%+v, format %d:\n%q, one by one\n%q", values, formats, got, want)
 			}
 		}

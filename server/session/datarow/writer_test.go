@@ -99,7 +99,8 @@ func TestInt8RowIsAnOrdinaryRow(t *testing.T) {
 	for _, formats := range []Formats{nil, {1}, {0, 1}} {
 		var want []byte
 		c := client(func(m pgproto3.BackendMessage) { want, _ = m.Encode(nil) })
-		err := NewWriter(c, nil).Send(c, layoutOf(formats, "", pgtypes.Int8, pgtypes.Int8), []pgtypes.Value{pgtypes.NewInt(-5), pgtypes.NewInt(1 << 40)})
+		err := NewWriter(c, nil).Send(c, layoutOf(formats, "", pgtypes.Int8, pgtypes.Int8),
+			[]pgtypes.Value{pgtypes.NewInt(-5), pgtypes.NewInt(1 << 40)})
 		if got := AppendInt8Row(nil, []int64{-5, 1 << 40}, formats); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("formats %v: got %q, want %q; error %v", formats, got, want, err)
 		}

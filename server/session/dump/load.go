@@ -127,7 +127,8 @@ func (l *Load) Omit(p query.Part, err error, locale query.LocaleEffect) bool {
 	}
 
 	c := r.causes()
-	if !l.misled && !c.Locale(locale, err) && !(p.Kind != query.PartTriggerCondition && c.Unresolved(err)) && !c.Code(err) {
+	if !l.misled && !c.Locale(locale, err) && !(p.Kind != query.PartTriggerCondition && c.Unresolved(err)) &&
+		!c.Code(err) {
 		return false
 	}
 
@@ -221,7 +222,8 @@ func (l *Load) relax(p query.Part) error {
 			}
 		}
 		if c := t.ColumnAt(p.Column); c != nil && c.NotNull {
-			sql = "ALTER TABLE " + prefix + parser.QuoteIdent(t.Name) + " ALTER COLUMN " + parser.QuoteIdent(c.Name) + " DROP NOT NULL"
+			sql = "ALTER TABLE " + prefix + parser.QuoteIdent(t.Name) +
+				" ALTER COLUMN " + parser.QuoteIdent(c.Name) + " DROP NOT NULL"
 		}
 	} else if index, ok := r.s.Database().IndexByOID(p.OID); ok {
 		sql = "DROP INDEX " + prefix + parser.QuoteIdent(index.Name)

@@ -92,10 +92,23 @@ func (r *Restore) warnOmitted(what ddl.Omission, err error) {
 // LogAttrs returns the number of omissions of each kind, as keys and values for the server log. It returns nil if the
 // session has omitted nothing.
 func (st *State) LogAttrs() (attrs []any) {
-	names := map[ddl.Omission]string{ddl.OmitRows: "rows", ddl.OmitStatement: "statements", ddl.OmitMissing: "on_missing_objects", ddl.OmitRole: "on_missing_roles",
-		ddl.OmitType: "column_types", ddl.OmitTable: "table_kinds", ddl.OmitPart: "defaults_and_constraints", ddl.OmitEncoding: "encodings", ddl.OmitView: "views",
-		ddl.OmitDefault: "defaults", ddl.OmitGenerated: "generated_columns", ddl.OmitTrigger: "triggers_and_rules",
-		ddl.OmitCheck: "row_checks", ddl.OmitValue: "generated_values", ddl.OmitCollation: "collations"}
+	names := map[ddl.Omission]string{
+		ddl.OmitRows:      "rows",
+		ddl.OmitStatement: "statements",
+		ddl.OmitMissing:   "on_missing_objects",
+		ddl.OmitRole:      "on_missing_roles",
+		ddl.OmitType:      "column_types",
+		ddl.OmitTable:     "table_kinds",
+		ddl.OmitPart:      "defaults_and_constraints",
+		ddl.OmitEncoding:  "encodings",
+		ddl.OmitView:      "views",
+		ddl.OmitDefault:   "defaults",
+		ddl.OmitGenerated: "generated_columns",
+		ddl.OmitTrigger:   "triggers_and_rules",
+		ddl.OmitCheck:     "row_checks",
+		ddl.OmitValue:     "generated_values",
+		ddl.OmitCollation: "collations",
+	}
 	for _, what := range slices.Sorted(maps.Keys(st.omitted)) {
 		attrs = append(attrs, names[what], st.omitted[what])
 	}

@@ -47,7 +47,8 @@ func New(catalogs Catalogs, set *settings.Set, login *engine.Role, db *engine.Da
 // CheckConnect returns a FATAL error unless the role has permission to connect to the database.
 func CheckConnect(catalog *engine.Catalog, login *engine.Role, db *engine.Database) error {
 	if !db.AllowConnections {
-		return sqlstate.Fatalf(sqlstate.ObjectNotInPrerequisiteState, "database \"%s\" is not currently accepting connections", db.Name)
+		return sqlstate.Fatalf(sqlstate.ObjectNotInPrerequisiteState,
+			"database \"%s\" is not currently accepting connections", db.Name)
 	}
 
 	who := engine.Access{Catalog: catalog, Database: db}

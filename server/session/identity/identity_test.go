@@ -57,8 +57,11 @@ func table(oid, schema engine.OID, name string) *engine.Table {
 func logIn(t *testing.T, role engine.OID) (*Identity, *fakeCatalogs) {
 	c := &fakeCatalogs{tx: engine.Begin(engine.NewStore().Catalog(), engine.PostgresDatabase, nil)}
 	for _, o := range []engine.Object{
-		&engine.Role{OID: joe, Name: "joe"}, &engine.Role{OID: ann, Name: "ann"}, &engine.Schema{OID: joeSchema, Name: "joe", Owner: joe},
-		table(joeItems, joeSchema, "items"), table(publicItems, engine.PublicNamespace, "items"),
+		&engine.Role{OID: joe, Name: "joe"},
+		&engine.Role{OID: ann, Name: "ann"},
+		&engine.Schema{OID: joeSchema, Name: "joe", Owner: joe},
+		table(joeItems, joeSchema, "items"),
+		table(publicItems, engine.PublicNamespace, "items"),
 	} {
 		must.OK(t, c.tx.Put(o))
 	}
@@ -194,8 +197,14 @@ func TestLookupIsRetried(t *testing.T) {
 // TestStoredSettings checks the precedence of stored settings, and that an invalid one causes only a warning.
 func TestStoredSettings(t *testing.T) {
 	id, c := logIn(t, ann)
-	must.OK(t, c.tx.Put(&engine.Setting{Role: ann, Config: []engine.Parameter{{Name: "search_path", Value: "of_role"}, {Name: "role", Value: "joe"}}}))
-	must.OK(t, c.tx.Put(&engine.Setting{Database: engine.PostgresDatabase, Config: []engine.Parameter{{Name: "search_path", Value: "of_database"}}}))
+	must.OK(t, c.tx.Put(&engine.Setting{
+		Role:   ann,
+		Config: []engine.Parameter{{Name: "search_path", Value: "of_role"}, {Name: "role", Value: "joe"}},
+	}))
+	must.OK(t, c.tx.Put(&engine.Setting{
+		Database: engine.PostgresDatabase,
+		Config:   []engine.Parameter{{Name: "search_path", Value: "of_database"}},
+	}))
 	warnings := id.ApplyStoredSettings()
 	if len(warnings) != 1 || id.pathSetting() != "of_role" || id.CurrentRole().OID != ann {
 		t.Errorf("warnings %v, search_path %s, role %s", warnings, id.pathSetting(), id.CurrentRole().Name)

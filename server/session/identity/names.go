@@ -137,7 +137,8 @@ func (id *Identity) RequireRelationByParts(names []string) (engine.Relation, err
 		}
 
 		if r, ok := query.SystemRelation(name.Schema, name.Name); ok {
-			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", r.Name)
+			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+				"permission denied: \"%s\" is a system catalog", r.Name)
 		}
 
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
@@ -192,7 +193,9 @@ func (id *Identity) RequireRelation(name parser.RangeVar) (engine.Relation, erro
 
 // CreationSchema returns the schema and persistence of a relation that is created with the given name. Every
 // relation in the temporary schema is temporary.
-func (id *Identity) CreationSchema(name parser.RangeVar, persistence parser.Persistence) (engine.OID, engine.Persistence, error) {
+func (id *Identity) CreationSchema(
+	name parser.RangeVar, persistence parser.Persistence,
+) (engine.OID, engine.Persistence, error) {
 	schema, err := id.chooseSchema(name, persistence == parser.Temporary)
 	if err != nil {
 		return schema, 0, err
@@ -201,7 +204,8 @@ func (id *Identity) CreationSchema(name parser.RangeVar, persistence parser.Pers
 		return schema, engine.Persistence(persistence), nil
 	}
 	if persistence == parser.Unlogged {
-		return schema, 0, sqlstate.New(sqlstate.InvalidTableDefinition, "only temporary relations may be created in temporary schemas")
+		return schema, 0, sqlstate.New(sqlstate.InvalidTableDefinition,
+			"only temporary relations may be created in temporary schemas")
 	}
 
 	return schema, engine.Temporary, nil
@@ -215,7 +219,8 @@ func (id *Identity) chooseSchema(name parser.RangeVar, temporary bool) (engine.O
 
 	switch {
 	case temporary && name.Schema != "" && name.Schema != namespace.TempSchema && !id.isOwnTemp(name.Schema):
-		return engine.InvalidOID, sqlstate.New(sqlstate.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema")
+		return engine.InvalidOID, sqlstate.New(sqlstate.InvalidTableDefinition,
+			"cannot create temporary relation in non-temporary schema")
 	case temporary, name.Schema == namespace.TempSchema, name.Schema == "" && id.resolvedPath().temporary:
 		return id.makeTemp()
 	case name.Schema != "":
@@ -236,7 +241,8 @@ func (id *Identity) chooseSchema(name parser.RangeVar, temporary bool) (engine.O
 // makeTemp returns the session's temporary schema, which it creates on first use.
 func (id *Identity) makeTemp() (engine.OID, error) {
 	if id.tempSchema() == engine.InvalidOID {
-		err := id.CheckDatabasePrivilege(acl.Temporary, "permission denied to create temporary tables in database \"%s\"")
+		err := id.CheckDatabasePrivilege(acl.Temporary,
+			"permission denied to create temporary tables in database \"%s\"")
 		if err != nil {
 			return engine.InvalidOID, err
 		}

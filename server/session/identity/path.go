@@ -28,7 +28,8 @@ func (id *Identity) resolvedPath() *searchPath {
 	catalog := id.catalogs.Catalog()
 	role := id.CurrentRole()
 	version := id.settings.Version()
-	if p := id.path; p != nil && p.catalog == catalog && p.role == role && (p.version == version || p.text == id.pathSetting()) {
+	if p := id.path; p != nil && p.catalog == catalog && p.role == role &&
+		(p.version == version || p.text == id.pathSetting()) {
 		p.version = version
 		return p
 	}

@@ -14,7 +14,8 @@ func (id *Identity) mayUse(schema *engine.Schema) bool {
 // HasSchemaPrivilege reports whether the current role has any of the privileges p on a schema.
 func (id *Identity) HasSchemaPrivilege(schema *engine.Schema, p acl.Privileges) bool {
 	role := id.CurrentRole()
-	return role.Superuser || schema.OID == id.tempSchema() || id.Authority().Has(role.OID, acl.Schema, schema.Owner, schema.ACL, p) != 0
+	return role.Superuser || schema.OID == id.tempSchema() ||
+		id.Authority().Has(role.OID, acl.Schema, schema.Owner, schema.ACL, p) != 0
 }
 
 // MayUse reports whether the current role has the USAGE privilege on a schema, or the schema does not exist.

@@ -174,7 +174,8 @@ func (b *Batches) Explain(err error) error {
 	}
 
 	e := *b.s.ClientError(err)
-	e.Detail = strings.TrimSpace(e.Detail + " Earlier rows of this COPY have been committed. Keys are now suspended, so nextval calls with a key fail.")
+	e.Detail = strings.TrimSpace(e.Detail +
+		" Earlier rows of this COPY have been committed. Keys are now suspended, so nextval calls with a key fail.")
 	e.Hint = strings.TrimSpace(e.Hint + " " + restore.ReloadKeysHint)
 	return &e
 }

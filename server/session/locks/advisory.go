@@ -100,7 +100,8 @@ func (s *Set) addAdvisory(l advisoryLock) {
 // advisoryLost is called when the backend has lost one of the session's advisory locks. It terminates the session,
 // because the client may be relying on the lock to protect work outside the database.
 func (s *Set) advisoryLost() {
-	s.owner.Terminate(sqlstate.Fatalf(sqlstate.CrashShutdown, "terminating connection because an advisory lock was lost").
+	s.owner.Terminate(sqlstate.Fatalf(sqlstate.CrashShutdown,
+		"terminating connection because an advisory lock was lost").
 		WithDetail("Advisory locks are held on the cluster leader, which could not be reached in time."))
 }
 

@@ -41,7 +41,11 @@ const (
 // rowLocks returns the transaction's lock set, which it creates on first use.
 func (s *Set) rowLocks() *rowLocks {
 	if s.rows == nil {
-		l := &rowLocks{granted: map[engine.LockTag]engine.LockModes{}, tables: map[engine.OID]*lockedTable{}, coarse: !s.backend.LocksRows()}
+		l := &rowLocks{
+			granted: map[engine.LockTag]engine.LockModes{},
+			tables:  map[engine.OID]*lockedTable{},
+			coarse:  !s.backend.LocksRows(),
+		}
 		s.mu.Lock()
 		s.rows = l
 		s.mu.Unlock()
@@ -166,7 +170,9 @@ func (s *Set) Holds(tag engine.LockTag) bool { return s.rows != nil && s.rows.gr
 func (s *Set) Coarse() bool { return s.rowLocks().coarse }
 
 // LockWithin locks a row or a unique key of a table that the transaction has already locked.
-func (s *Set) LockWithin(table engine.OID, class engine.LockClass, number uint64, modes engine.LockModes, try bool) (bool, error) {
+func (s *Set) LockWithin(
+	table engine.OID, class engine.LockClass, number uint64, modes engine.LockModes, try bool,
+) (bool, error) {
 	l := s.rows
 	if l == nil || l.tables[table] == nil {
 		return true, nil // No lock is needed, because other sessions cannot see the table.

@@ -77,7 +77,14 @@ const pgTypeOID = 1247
 // StatusOf returns the pg_locks row for a lock on a tag. As in PostgreSQL, a wait for a name or a row is shown as a
 // wait for the transaction that holds it.
 func StatusOf(tag engine.LockTag, modes engine.LockModes) query.Lock {
-	l := query.Lock{Type: "advisory", Database: tag.Database, Class: uint32(tag.Number >> 32), Object: uint32(tag.Number), Sub: 1, Mode: modes.String()}
+	l := query.Lock{
+		Type:     "advisory",
+		Database: tag.Database,
+		Class:    uint32(tag.Number >> 32),
+		Object:   uint32(tag.Number),
+		Sub:      1,
+		Mode:     modes.String(),
+	}
 	switch tag.Class {
 	case engine.LockAdvisoryPair:
 		l.Sub = 2

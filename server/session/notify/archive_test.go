@@ -35,7 +35,11 @@ func TestNotificationsWaitForTheArchive(t *testing.T) {
 		}
 
 		add := func(index, sender uint64, payload string) {
-			q.Add(index, &engine.Commit{Database: database, Sender: sender, Notifications: []engine.Notification{{Channel: "a", Payload: payload}}})
+			q.Add(index, &engine.Commit{
+				Database:      database,
+				Sender:        sender,
+				Notifications: []engine.Notification{{Channel: "a", Payload: payload}},
+			})
 		}
 
 		early := subscribe()

@@ -30,7 +30,9 @@ type Listener struct {
 //
 // If the listener would miss a notification, the queue evicts it and passes the reason to the "end" callback. After
 // that, Listener.Next returns no more notifications. Both callbacks run on other goroutines and must not block.
-func (q *Queue) Listener(database engine.OID, archive Archive, wake func(), end func(reason *sqlstate.Error)) *Listener {
+func (q *Queue) Listener(
+	database engine.OID, archive Archive, wake func(), end func(reason *sqlstate.Error),
+) *Listener {
 	return &Listener{queue: q, archive: archive, database: database, wake: wake, end: end}
 }
 

@@ -28,7 +28,8 @@ type listener struct {
 
 func listen(q *Queue, in engine.OID, channels ...string) *listener {
 	l := &listener{woken: make(chan struct{}, 1000), ended: make(chan *sqlstate.Error, 1)}
-	l.Listener = q.Listener(in, noArchive{}, func() { l.woken <- struct{}{} }, func(reason *sqlstate.Error) { l.ended <- reason })
+	l.Listener = q.Listener(in, noArchive{}, func() { l.woken <- struct{}{} },
+		func(reason *sqlstate.Error) { l.ended <- reason })
 	l.Listen(channels)
 	return l
 }
@@ -85,7 +86,8 @@ func TestListeners(t *testing.T) {
 	}
 
 	if len(q.all)+len(q.channels) > 0 || q.open || q.stop != nil {
-		t.Errorf("after the last listener left, the queue has %d listeners and %d channels, open %t", len(q.all), len(q.channels), q.open)
+		t.Errorf("after the last listener left, the queue has %d listeners and %d channels, open %t",
+			len(q.all), len(q.channels), q.open)
 	}
 }
 

@@ -119,7 +119,13 @@ func (q *Queue) Add(index uint64, c *engine.Commit) {
 		q.lost = true
 		q.signal()
 	} else {
-		q.newest.next = &entry{index: index, database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
+		q.newest.next = &entry{
+			index:    index,
+			database: c.Database,
+			sender:   c.Sender,
+			list:     c.Notifications,
+			end:      q.newest.end + size,
+		}
 		q.newest = q.newest.next
 	}
 
@@ -327,7 +333,8 @@ func (q *Queue) allListeners() (list []*Listener) {
 }
 
 func errTooSlow() *sqlstate.Error {
-	return sqlstate.Fatalf(sqlstate.ProgramLimitExceeded, "terminating connection because it has too many unread notifications").
+	return sqlstate.Fatalf(sqlstate.ProgramLimitExceeded,
+		"terminating connection because it has too many unread notifications").
 		WithDetail("The notification queue of this node is full, and this session is the furthest behind.").
 		WithHint("A listening session must read its notifications promptly and must not stay in a transaction for long.")
 }

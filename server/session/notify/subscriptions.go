@@ -46,7 +46,8 @@ func (s *Subscriptions) Listen(p *Pending, channel string, end bool) error {
 		return nil
 	}
 	if known >= maxChannels && !end {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a session cannot listen on more than %d channels", maxChannels)
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"a session cannot listen on more than %d channels", maxChannels)
 	}
 
 	p.actions = append(p.actions, listenAction{channel, end})

@@ -54,7 +54,8 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 		c.end(p)
 		queued := slices.Sorted(maps.Keys(s.listener.channels))
 		if !slices.Equal(s.Channels(), c.want) || !slices.Equal(queued, c.want) {
-			t.Errorf("after LISTEN %s: the session has %v and the queue %v, want %v", c.listen, s.Channels(), queued, c.want)
+			t.Errorf("after LISTEN %s: the session has %v and the queue %v, want %v",
+				c.listen, s.Channels(), queued, c.want)
 		}
 	}
 }

@@ -183,7 +183,8 @@ func (t Tracker) Skipped(stmt parser.Statement, err error) {
 // sequence do not count, because their keys cannot be above the sequence.
 func (t Tracker) lost(stmt parser.Statement, err error, reason string) {
 	s := t.Session
-	if err == nil || !s.RestoringDump() || s.Database() == nil || sqlstate.CodeOf(err) == sqlstate.ReadOnlySQLTransaction {
+	if err == nil || !s.RestoringDump() || s.Database() == nil ||
+		sqlstate.CodeOf(err) == sqlstate.ReadOnlySQLTransaction {
 		return
 	}
 
@@ -191,7 +192,8 @@ func (t Tracker) lost(stmt parser.Statement, err error, reason string) {
 	if name := restore.Target(stmt); table == nil && name != nil && name.Name == engine.KeysTable && !s.ReadOnly() {
 		t.markKeys()
 	}
-	if table != nil && s.CheckRelationPrivilege(table.OID, acl.Insert) == nil && restore.MustNotBeLost(s.Database(), stmt, table) {
+	if table != nil && s.CheckRelationPrivilege(table.OID, acl.Insert) == nil &&
+		restore.MustNotBeLost(s.Database(), stmt, table) {
 		// The reason omits the error's message, which can contain values that other roles must not see.
 		t.Mark(table.OID, fmt.Sprintf("%s with SQLSTATE %s", reason, sqlstate.CodeOf(err)))
 	}
@@ -253,11 +255,13 @@ func (t Tracker) ChildFailed(stmt parser.Statement) {
 func (t Tracker) Filled(target engine.OID, sources []query.Source) error {
 	s := t.Session
 	for _, source := range sources {
-		if source.Table == target || s.Database().LacksRows(target) || t.Tables().WhyIncomplete(source.Table, source.Only) == "" {
+		if source.Table == target || s.Database().LacksRows(target) ||
+			t.Tables().WhyIncomplete(source.Table, source.Only) == "" {
 			continue
 		}
 		if from, ok := s.Database().TableByOID(source.Table); ok {
-			return s.Changes().SetComment(engine.RowsMissing(target, fmt.Sprintf("it was filled from the incomplete table \"%s\"", from.Name)))
+			return s.Changes().SetComment(engine.RowsMissing(target,
+				fmt.Sprintf("it was filled from the incomplete table \"%s\"", from.Name)))
 		}
 	}
 

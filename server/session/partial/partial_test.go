@@ -41,15 +41,24 @@ func newSession(t *testing.T) (*session, Tracker) {
 	s.tx = engine.Begin(s.Catalog(), engine.PostgresDatabase, nil)
 	for oid, name := range map[engine.OID]string{tableA: "a", tableB: "b"} {
 		id := engine.Column{Name: "id", Type: engine.OID(pgtypes.Int8), Identity: 'd'}
-		check(t, s.tx.Put(&engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Columns: []engine.Column{id}}))
+		check(t, s.tx.Put(&engine.Table{
+			OID:     oid,
+			Schema:  engine.PublicNamespace,
+			Name:    name,
+			Owner:   engine.BootstrapSuperuser,
+			Columns: []engine.Column{id},
+		}))
 	}
 
 	check(t, s.tx.CreateSequence(engine.NewSequence{
-		OID:        sequenceS,
-		Schema:     engine.PublicNamespace,
-		Name:       "s",
-		Owner:      engine.BootstrapSuperuser,
-		Definition: engine.Definition{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1}, State: sequence.State{LastValue: 1}},
+		OID:    sequenceS,
+		Schema: engine.PublicNamespace,
+		Name:   "s",
+		Owner:  engine.BootstrapSuperuser,
+		Definition: engine.Definition{
+			Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1},
+			State:  sequence.State{LastValue: 1},
+		},
 	}))
 	_, err := s.Commit(t.Context(), 1, s.tx.Commit())
 	check(t, err)
@@ -240,10 +249,18 @@ func TestStoreSuspendsLostKeys(t *testing.T) {
 
 func TestStoreSparesKeysInUse(t *testing.T) {
 	const keysTable = sequenceS + 1
-	for _, c := range []struct{ inUse, ahead, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
+	for _, c := range []struct{ inUse, ahead, want bool }{
+		{false, false, true}, {true, false, false}, {true, true, true},
+	} {
 		s, tracker := newSession(t)
 		seq, _ := s.Database().SequenceByOID(sequenceS)
-		x := engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0", Schema: seq.Schema, Owner: seq.Owner}
+		x := engine.Extension{
+			OID:     engine.ExtensionOID(engine.KeysExtension),
+			Name:    engine.KeysExtension,
+			Version: "1.0",
+			Schema:  seq.Schema,
+			Owner:   seq.Owner,
+		}
 		check(t, s.tx.Put(x.Object()))
 		check(t, s.tx.Put(&engine.Table{OID: keysTable, Schema: seq.Schema, Name: engine.KeysTable, Owner: seq.Owner}))
 

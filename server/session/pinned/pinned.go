@@ -122,7 +122,8 @@ func (r *Registry) Measure(state State) {
 		newer := now.Rows(id.database, id.table)
 		for _, version := range versions {
 			bytes := int64(0)
-			version.Changes(newer, func(row engine.Row) { bytes += int64(engine.RowSize(row.Values)) }, func(engine.Row) {})
+			version.Changes(newer, func(row engine.Row) { bytes += int64(engine.RowSize(row.Values)) },
+				func(engine.Row) {})
 			for _, s := range holders[version] {
 				sizes[s] += bytes / int64(len(holders[version]))
 			}

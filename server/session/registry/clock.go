@@ -31,7 +31,8 @@ func (c *coarseClock) now() int64 {
 
 func (c *coarseClock) read() int64 {
 	now := time.Now().UnixMicro()
-	if c.reads.Add(1)%busyReads == 0 && now-c.marked.Swap(now) <= busySpan.Microseconds() && c.micros.CompareAndSwap(0, now) {
+	if c.reads.Add(1)%busyReads == 0 && now-c.marked.Swap(now) <= busySpan.Microseconds() &&
+		c.micros.CompareAndSwap(0, now) {
 		go c.tick()
 	}
 	return now

@@ -157,7 +157,8 @@ func (l *lockList) addSessionLocks(owner uint64, e *Entry) {
 func (l *lockList) addPresumedWaits() {
 	for _, lock := range l.asked {
 		stopped := slices.ContainsFunc(l.locks, func(o query.Lock) bool { return o.PID != lock.PID && o.Stops(lock) })
-		if stopped || lock.Blockers != nil || (lock.Mode != engine.RowExclusive.String() && l.now.UnixMicro()-lock.WaitStart > presumedBlockedAfter.Microseconds()) {
+		if stopped || lock.Blockers != nil || (lock.Mode != engine.RowExclusive.String() &&
+			l.now.UnixMicro()-lock.WaitStart > presumedBlockedAfter.Microseconds()) {
 			l.locks = append(l.locks, lock)
 		}
 	}

@@ -17,8 +17,12 @@ import (
 )
 
 var (
-	testDatabase = &engine.Database{DatabaseInfo: engine.DatabaseInfo{OID: engine.PostgresDatabase, Name: "postgres", ConnectionLimit: 2}}
-	testRole     = &engine.Role{OID: engine.FirstNormalObjectID, Name: "joe"}
+	testDatabase = &engine.Database{DatabaseInfo: engine.DatabaseInfo{
+		OID:             engine.PostgresDatabase,
+		Name:            "postgres",
+		ConnectionLimit: 2,
+	}}
+	testRole = &engine.Role{OID: engine.FirstNormalObjectID, Name: "joe"}
 )
 
 // fakeBackend is a leader with a fixed lock table.
@@ -68,7 +72,14 @@ func withTwo(t *testing.T, test func(t *testing.T, r *Registry, first, second *f
 		backend := new(fakeBackend)
 		members := []*fakeMember{{}, {}}
 		for i, m := range members {
-			must.OK(t, r.Join(&m.Entry, Session{Member: m, Backend: backend, PID: uint32(i + 1), Database: testDatabase, Login: testRole, Application: "app"}))
+			must.OK(t, r.Join(&m.Entry, Session{
+				Member:      m,
+				Backend:     backend,
+				PID:         uint32(i + 1),
+				Database:    testDatabase,
+				Login:       testRole,
+				Application: "app",
+			}))
 			defer m.Leave(Counts{})
 		}
 		test(t, r, members[0], members[1])
@@ -119,7 +130,8 @@ func TestSignal(t *testing.T) {
 
 		ok, _ := target.Signal(false)
 		if !ok || second.ctx.Pending() == nil || second.ctx.Terminated() != nil || first.SignaledSelf {
-			t.Errorf("after the cancel request: pending %v, terminated by %v", second.ctx.Pending(), second.ctx.Terminated())
+			t.Errorf("after the cancel request: pending %v, terminated by %v",
+				second.ctx.Pending(), second.ctx.Terminated())
 		}
 		if _, err := first.Host(nil).Find(1); err != nil || !first.SignaledSelf {
 			t.Errorf("a session has not noticed that it signals itself (%v)", err)
@@ -132,7 +144,10 @@ func TestActivityShowsLockWait(t *testing.T) {
 	withTwo(t, func(t *testing.T, r *Registry, first, second *fakeMember) {
 		first.BeginAndEnd("ALTER ROLE joe PASSWORD 'secret'", 'T', time.Time{})
 		second.run("SELECT nextval('s')")
-		r.backend.(*fakeBackend).table = []engine.LockState{{Owner: 2, Sequence: engine.SequenceID{Database: testDatabase.OID, Sequence: 1}}}
+		r.backend.(*fakeBackend).table = []engine.LockState{{
+			Owner:    2,
+			Sequence: engine.SequenceID{Database: testDatabase.OID, Sequence: 1},
+		}}
 		rows := r.Activity()
 		a := rows[0]
 		if a.State != "idle in transaction" || a.Wait != "ClientRead" || strings.Contains(a.Text, "secret") {
@@ -168,7 +183,8 @@ func TestBackgroundChecks(t *testing.T) {
 		busy.run("SELECT pg_sleep(10)")
 		time.Sleep(3 * trimAfter)
 		if idle.trims.Load() != 1 || idle.checks.Load() != 0 || busy.trims.Load() != 0 || busy.checks.Load() == 0 {
-			t.Errorf("idle: %d trims, %d checks; busy: %d trims, %d checks", idle.trims.Load(), idle.checks.Load(), busy.trims.Load(), busy.checks.Load())
+			t.Errorf("idle: %d trims, %d checks; busy: %d trims, %d checks",
+				idle.trims.Load(), idle.checks.Load(), busy.trims.Load(), busy.checks.Load())
 		}
 	})
 }

@@ -29,6 +29,7 @@ func TestCountersOfDroppedDatabasesAreRemoved(t *testing.T) {
 	}
 
 	if len(r.databases) > 100 || r.DatabaseStatistics(engine.PostgresDatabase).Sessions != 1 {
-		t.Errorf("%d databases, with %+v for an existing one", len(r.databases), r.DatabaseStatistics(engine.PostgresDatabase))
+		t.Errorf("%d databases, with %+v for an existing one",
+			len(r.databases), r.DatabaseStatistics(engine.PostgresDatabase))
 	}
 }

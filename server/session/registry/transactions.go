@@ -305,7 +305,8 @@ func (e *Entry) ImportSnapshot(id string) (*pgtypes.Snapshot, *engine.Contents, 
 	case !ok:
 		return nil, nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", id)
 	case x.database != e.database:
-		return nil, nil, sqlstate.New(sqlstate.FeatureNotSupported, "cannot import a snapshot from a different database")
+		return nil, nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"cannot import a snapshot from a different database")
 	}
 
 	return x.finished, x.contents, nil

@@ -80,7 +80,8 @@ func (l *Leaks) Await() error {
 		}
 	}
 
-	return fmt.Errorf("%d kinds of objects are still in memory, such as:\n%s", len(left), strings.Join(left[:min(len(left), 20)], "\n"))
+	return fmt.Errorf("%d kinds of objects are still in memory, such as:\n%s",
+		len(left), strings.Join(left[:min(len(left), 20)], "\n"))
 }
 
 // removeStoppedTimers makes the runtime forget stopped timers, whose functions can refer to a server or a session. A

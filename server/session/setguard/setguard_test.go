@@ -35,7 +35,9 @@ func newSession(t *testing.T) *session {
 	table := func(oid engine.OID, name string) *engine.Table {
 		return &engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser}
 	}
-	for _, o := range []engine.Object{table(unused, "a"), table(emptied, "b"), table(truncated, "c"), engine.HadRowsMarker(emptied)} {
+	for _, o := range []engine.Object{
+		table(unused, "a"), table(emptied, "b"), table(truncated, "c"), engine.HadRowsMarker(emptied),
+	} {
 		if err := tx.Put(o); err != nil {
 			t.Fatal(err)
 		}
@@ -100,9 +102,15 @@ func TestGuard(t *testing.T) {
 			}
 		}
 
-		check("forward", test.forward, func(g *Guard, s *session) (int64, error) { return g.SetVal(s, seqOID, 10, true) })
-		check("backward", test.backward, func(g *Guard, s *session) (int64, error) { return g.SetVal(s, seqOID, 1, false) })
-		check("seqd.advance", test.advance, func(g *Guard, s *session) (int64, error) { return g.Advance(s, seqOID, 10) })
+		check("forward", test.forward, func(g *Guard, s *session) (int64, error) {
+			return g.SetVal(s, seqOID, 10, true)
+		})
+		check("backward", test.backward, func(g *Guard, s *session) (int64, error) {
+			return g.SetVal(s, seqOID, 1, false)
+		})
+		check("seqd.advance", test.advance, func(g *Guard, s *session) (int64, error) {
+			return g.Advance(s, seqOID, 10)
+		})
 	}
 }
 

@@ -18,12 +18,14 @@ var ignored = map[string]struct {
 	"compute_query_id":                  {[]string{"auto", "off"}, "seqd does not compute query identifiers."},
 	"local_preload_libraries":           {[]string{"", `""`}, "seqd does not load libraries."},
 	"log_parameter_max_length_on_error": {[]string{"0"}, "Error messages do not list the values of bind parameters."},
-	"password_encryption":               {[]string{"scram-sha-256"}, "Passwords are always stored as SCRAM-SHA-256 verifiers."},
-	"quote_all_identifiers":             {[]string{"off"}, "Identifiers are quoted only where necessary."},
-	"session_preload_libraries":         {[]string{"", `""`}, "seqd does not load libraries."},
-	"timezone_abbreviations":            {[]string{"Default"}, "seqd always uses the Default set of time zone abbreviations. Use a full time zone name or a UTC offset instead."},
-	"track_activities":                  {[]string{"on"}, "pg_stat_activity always shows the current statement."},
-	"xmloption":                         {[]string{"content"}, "seqd does not check that an xml value is a document."},
+	"password_encryption": {[]string{"scram-sha-256"},
+		"Passwords are always stored as SCRAM-SHA-256 verifiers."},
+	"quote_all_identifiers":     {[]string{"off"}, "Identifiers are quoted only where necessary."},
+	"session_preload_libraries": {[]string{"", `""`}, "seqd does not load libraries."},
+	"timezone_abbreviations": {[]string{"Default"},
+		"seqd always uses the Default set of time zone abbreviations. Use a full time zone name or a UTC offset instead."},
+	"track_activities": {[]string{"on"}, "pg_stat_activity always shows the current statement."},
+	"xmloption":        {[]string{"content"}, "seqd does not check that an xml value is a document."},
 }
 
 // Warning returns a warning if a parameter's value would change results in PostgreSQL but has no effect in seqd.
@@ -40,7 +42,9 @@ func Warning(name, value string) *sqlstate.Error {
 		return nil
 	}
 
-	return sqlstate.Warningf(sqlstate.FeatureNotSupported, "setting \"%s\" to \"%s\" has no effect in seqd", key, value).WithHint("%s", x.hint)
+	return sqlstate.Warningf(sqlstate.FeatureNotSupported,
+		"setting \"%s\" to \"%s\" has no effect in seqd", key, value).
+		WithHint("%s", x.hint)
 }
 
 // StartupWarnings returns the result of Warning for each of the session's defaults that needs a warning.

@@ -67,7 +67,8 @@ func scanInteger(s string) (f float64, rest string, ok bool) {
 
 	digits := "0123456789"
 	switch {
-	case len(t) > end+2 && t[end] == '0' && t[end+1]|0x20 == 'x' && strings.IndexByte("0123456789abcdefABCDEF", t[end+2]) >= 0:
+	case len(t) > end+2 && t[end] == '0' && t[end+1]|0x20 == 'x' &&
+		strings.IndexByte("0123456789abcdefABCDEF", t[end+2]) >= 0:
 		digits = "0123456789abcdefABCDEF"
 		end += 2
 	case len(t) > end && t[end] == '0':
@@ -168,7 +169,8 @@ func (p *parameter) checkNumber(value string) (string, error) {
 			unit = " " + unit
 		}
 		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue,
-			"%s%s is outside the valid range for parameter \"%s\" (%s .. %s)", p.bare(f), unit, p.Name, p.minText, p.maxText)
+			"%s%s is outside the valid range for parameter \"%s\" (%s .. %s)",
+			p.bare(f), unit, p.Name, p.minText, p.maxText)
 	}
 
 	return p.format(f), nil

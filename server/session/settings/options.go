@@ -28,7 +28,8 @@ func ParseOptions(options string) ([]Parameter, error) {
 		name, value, assigned := strings.Cut(assignment, "=")
 		switch {
 		case !ok || name == "":
-			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "invalid command-line argument for server process: %s", word).
+			return nil, sqlstate.Errorf(sqlstate.SyntaxError,
+				"invalid command-line argument for server process: %s", word).
 				WithHint("Try \"postgres --help\" for more information.")
 		case !assigned:
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "-c %s requires a value", assignment)

@@ -152,31 +152,59 @@ func (p *parameter) complete() {
 
 // unlisted holds the parameters that do not appear in pg_settings.
 var unlisted = []parameter{
-	{Name: "default_with_oids", Default: "off", kind: boolean, context: user, Description: "WITH OIDS is no longer supported; this can only be false."},
-	{Name: "is_superuser", Default: "on", kind: boolean, context: internal, Description: "Shows whether the current user is a superuser."},
+	{Name: "default_with_oids", Default: "off", kind: boolean, context: user,
+		Description: "WITH OIDS is no longer supported; this can only be false."},
+	{Name: "is_superuser", Default: "on", kind: boolean, context: internal,
+		Description: "Shows whether the current user is a superuser."},
 	{Name: "role", Default: "none", context: user, noResetAll: true, Description: "Sets the current role."},
-	{Name: "seed", Default: "unavailable", kind: real, context: user, minText: "-1", maxText: "1", noResetAll: true, Description: "Sets the seed for random-number generation."},
+	{Name: "seed", Default: "unavailable", kind: real, context: user, minText: "-1", maxText: "1",
+		noResetAll: true, Description: "Sets the seed for random-number generation."},
 	{Name: "session_authorization", context: user, noResetAll: true, Description: "Sets the session user name."},
-	{Name: "ssl_renegotiation_limit", Default: "0", kind: integer, minText: "0", maxText: "0", context: user, Description: "SSL renegotiation is no longer supported; this can only be 0."},
+	{Name: "ssl_renegotiation_limit", Default: "0", kind: integer, minText: "0", maxText: "0", context: user,
+		Description: "SSL renegotiation is no longer supported; this can only be 0."},
 	// PostgreSQL lists the parameters of PL/pgSQL only in a session that has used the language.
-	{Name: "plpgsql.check_asserts", Default: "on", kind: boolean, context: user, Description: "Perform checks given in ASSERT statements."},
-	{Name: "plpgsql.extra_errors", Default: "none", context: user, Description: "List of programming constructs that should produce an error."},
-	{Name: "plpgsql.extra_warnings", Default: "none", context: user, Description: "List of programming constructs that should produce a warning."},
-	{Name: "plpgsql.print_strict_params", Default: "off", kind: boolean, context: user, Description: "Print information about parameters in the DETAIL part of the error messages generated on INTO ... STRICT failures."},
-	{Name: "plpgsql.variable_conflict", Default: "error", kind: enum, values: []string{"error", "use_variable", "use_column"}, context: superuser, Description: "Sets handling of conflicts between PL/pgSQL variable names and table column names."},
+	{Name: "plpgsql.check_asserts", Default: "on", kind: boolean, context: user,
+		Description: "Perform checks given in ASSERT statements."},
+	{Name: "plpgsql.extra_errors", Default: "none", context: user,
+		Description: "List of programming constructs that should produce an error."},
+	{Name: "plpgsql.extra_warnings", Default: "none", context: user,
+		Description: "List of programming constructs that should produce a warning."},
+	{Name: "plpgsql.print_strict_params", Default: "off", kind: boolean, context: user,
+		Description: "Print information about parameters in the DETAIL part of the error messages generated on INTO ... STRICT failures."},
+	{
+		Name:        "plpgsql.variable_conflict",
+		Default:     "error",
+		kind:        enum,
+		values:      []string{"error", "use_variable", "use_column"},
+		context:     superuser,
+		Description: "Sets handling of conflicts between PL/pgSQL variable names and table column names.",
+	},
 	// This parameter is from PostgreSQL 17, whose dumps start by setting it to 0.
-	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "2147483647", context: user, Description: "Sets the maximum allowed duration of any transaction within a session (not a prepared transaction)."},
+	{
+		Name:        "transaction_timeout",
+		Default:     "0",
+		kind:        integer,
+		unit:        "ms",
+		minText:     "0",
+		maxText:     "2147483647",
+		context:     user,
+		Description: "Sets the maximum allowed duration of any transaction within a session (not a prepared transaction).",
+	},
 }
 
 // seqdParameters lists the parameters that only seqd has. Their names start with "seqd.", like the parameters of an
 // extension.
 var seqdParameters = []parameter{
-	{Name: "seqd.key_memory", Default: "0", context: internal, Description: "Shows the memory limit for keys and request IDs, in bytes."},
-	{Name: "seqd.key_memory_used", Default: "0", context: internal, Description: "Shows the memory that keys and request IDs use in all databases, in bytes."},
-	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
+	{Name: "seqd.key_memory", Default: "0", context: internal,
+		Description: "Shows the memory limit for keys and request IDs, in bytes."},
+	{Name: "seqd.key_memory_used", Default: "0", context: internal,
+		Description: "Shows the memory that keys and request IDs use in all databases, in bytes."},
+	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1",
+		maxText: "2147483647", context: user,
 		Description: "Sets how long queries can keep reading this node's copy of the catalog after the node loses contact with the leader.",
 		extra:       "With 0, the node checks with the leader before every query that reads the catalog. -1 disables the limit."},
-	{Name: "seqd.max_values_per_second", Default: "0", kind: integer, minText: "0", maxText: "2147483647", context: superuser,
+	{Name: "seqd.max_values_per_second", Default: "0", kind: integer, minText: "0",
+		maxText: "2147483647", context: superuser,
 		Description: "Sets the maximum number of sequence values per second that a role can allocate on this node.",
 		extra:       "The limit is shared by all sessions of the role. Requests that exceed the limit are delayed. 0 disables the limit."},
 	{Name: VersionParameter, Default: "15", kind: integer, minText: "15", maxText: "9999", context: user,
@@ -184,7 +212,8 @@ var seqdParameters = []parameter{
 		extra:       "The system catalogs remain those of version 15, which psql, pg_dump, pg_dumpall and pg_restore always see."},
 	{Name: "seqd.restored", Default: "off", kind: boolean, context: internal,
 		Description: "Shows whether a restore or a recovery may be unfinished."},
-	{Name: "seqd.version", Default: "unknown", context: internal, Description: "Shows the seqd version and the commit that it was built from."},
+	{Name: "seqd.version", Default: "unknown", context: internal,
+		Description: "Shows the seqd version and the commit that it was built from."},
 }
 
 // SetSeqdVersion sets the value of the parameter seqd.version for all sessions. Call it before the first session
@@ -215,10 +244,20 @@ var reported = []string{
 // These are the parameters that accept a list (GUC_LIST_INPUT in PostgreSQL). The parameters in nameLists hold
 // identifiers, which may need quoting (GUC_LIST_QUOTE); those in wordLists do not.
 var (
-	nameLists = []string{"local_preload_libraries", "search_path", "session_preload_libraries", "shared_preload_libraries", "temp_tablespaces"}
-	wordLists = []string{"datestyle", "debug_io_direct", "listen_addresses", "log_destination", "plpgsql.extra_errors", "plpgsql.extra_warnings",
+	nameLists = []string{"local_preload_libraries", "search_path", "session_preload_libraries",
+		"shared_preload_libraries", "temp_tablespaces"}
+	wordLists = []string{
+		"datestyle",
+		"debug_io_direct",
+		"listen_addresses",
+		"log_destination",
+		"plpgsql.extra_errors",
+		"plpgsql.extra_warnings",
 		"restrict_nonsystem_relation_kind",
-		"synchronous_standby_names", "unix_socket_directories", "wal_consistency_checking"}
+		"synchronous_standby_names",
+		"unix_socket_directories",
+		"wal_consistency_checking",
+	}
 )
 
 // ownDefaults holds the defaults that differ from PostgreSQL's.
@@ -247,7 +286,9 @@ var onlySupported = map[string]string{
 func enumAliases(p *parameter) map[string]string {
 	aliases := map[string]string{}
 	if slices.Contains(p.values, "off") {
-		for word, v := range map[string]string{"true": "on", "yes": "on", "1": "on", "false": "off", "no": "off", "0": "off"} {
+		for word, v := range map[string]string{
+			"true": "on", "yes": "on", "1": "on", "false": "off", "no": "off", "0": "off",
+		} {
 			aliases[word] = v
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
-var rewrite = flag.Bool("rewrite", false, "record the tables from the PostgreSQL 15 at SEQD_PG_DSN: a new cluster of encoding UTF8 and locale C, connected to as its superuser")
+var rewrite = flag.Bool("rewrite", false,
+	"record the tables from the PostgreSQL 15 at SEQD_PG_DSN: a new cluster of encoding UTF8 and locale C, connected to as its superuser")
 
 // recorded maps each generated file to the query that produces it. Values that depend on the recorded server's
 // command line are replaced by PostgreSQL's compiled-in defaults, and paths are omitted.

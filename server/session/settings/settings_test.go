@@ -30,12 +30,14 @@ func TestAssign(t *testing.T) {
 		{"statement_timeout", "2min", "2min", "", ""},
 		{"statement_timeout", "0", "0", "", ""},
 		{"statement_timeout", "1.5s", "1500ms", "", ""},
-		{"statement_timeout", "-1", "", "22023", `-1 ms is outside the valid range for parameter "statement_timeout" (0 .. 2147483647)`},
+		{"statement_timeout", "-1", "", "22023",
+			`-1 ms is outside the valid range for parameter "statement_timeout" (0 .. 2147483647)`},
 		{"statement_timeout", "soon", "", "22023", `invalid value for parameter "statement_timeout": "soon"`},
 		{"work_mem", "4096", "4MB", "", ""},
 		{"work_mem", "1 GB", "1GB", "", ""},
 		{"extra_float_digits", "3", "3", "", ""},
-		{"extra_float_digits", "4", "", "22023", `4 is outside the valid range for parameter "extra_float_digits" (-15 .. 3)`},
+		{"extra_float_digits", "4", "", "22023",
+			`4 is outside the valid range for parameter "extra_float_digits" (-15 .. 3)`},
 		{"enable_seqscan", "FALSE", "off", "", ""},
 		{"enable_seqscan", "maybe", "", "22023", `parameter "enable_seqscan" requires a Boolean value`},
 		{"client_min_messages", "WARNING", "warning", "", ""},
@@ -50,7 +52,8 @@ func TestAssign(t *testing.T) {
 		{"TimeZone", "-3.5", "<-03:30>+03:30", "", ""},
 		{"TimeZone", "Middle/Earth", "", "22023", `invalid value for parameter "TimeZone": "Middle/Earth"`},
 		{"server_version", "9", "", "55P02", `parameter "server_version" cannot be changed`},
-		{"max_connections", "9", "", "55P02", `parameter "max_connections" cannot be changed without restarting the server`},
+		{"max_connections", "9", "", "55P02",
+			`parameter "max_connections" cannot be changed without restarting the server`},
 		{"nonsense", "1", "", "42704", `unrecognized configuration parameter "nonsense"`},
 		{"my.own", "1", "1", "", ""},
 		{"my.own.deep", "1", "1", "", ""},
@@ -75,17 +78,20 @@ func TestAssign(t *testing.T) {
 		{"geqo_effort", "1x", "", "22023", `invalid value for parameter "geqo_effort": "1x"`},
 		{"geqo_effort", " 0x7 ", "7", "", ""},
 		{"geqo_effort", "010", "8", "", ""},
-		{"seq_page_cost", "-1", "", "22023", `-1 is outside the valid range for parameter "seq_page_cost" (0 .. 1.79769e+308)`},
+		{"seq_page_cost", "-1", "", "22023",
+			`-1 is outside the valid range for parameter "seq_page_cost" (0 .. 1.79769e+308)`},
 		{"seq_page_cost", "1e400", "", "22023", `invalid value for parameter "seq_page_cost": "1e400"`},
 		{"seq_page_cost", "1 s", "", "22023", `invalid value for parameter "seq_page_cost": "1 s"`},
 		{"seq_page_cost", "1234567", "1.23457e+06", "", ""},
 		{"vacuum_cost_delay", "1500us", "1500us", "", ""},
-		{"vacuum_cost_delay", "2s", "", "22023", `2000 ms is outside the valid range for parameter "vacuum_cost_delay" (0 .. 100)`},
+		{"vacuum_cost_delay", "2s", "", "22023",
+			`2000 ms is outside the valid range for parameter "vacuum_cost_delay" (0 .. 100)`},
 		{"client_min_messages", "debug", "debug2", "", ""},
 		{"client_min_messages", "info", "info", "", ""},
 		{"synchronous_commit", "1", "on", "", ""},
 		{"backslash_quote", "no", "off", "", ""},
-		{"max_connections", "x", "", "55P02", `parameter "max_connections" cannot be changed without restarting the server`},
+		{"max_connections", "x", "", "55P02",
+			`parameter "max_connections" cannot be changed without restarting the server`},
 		{"ssl_min_protocol_version", "1", "", "55P02", `parameter "ssl_min_protocol_version" cannot be changed now`},
 		{"log_connections", "on", "", "55P02", `parameter "log_connections" cannot be set after connection start`},
 		{"TimeZone", "foo5bar", "FOO5BAR", "", ""},
@@ -227,7 +233,8 @@ func TestDefaultsAreCanonical(t *testing.T) {
 		if p.Default == "" {
 			continue
 		}
-		if (strings.HasPrefix(p.Default, "0") && p.kind == integer && len(p.Default) > 1) || p.key == "seed" || strings.HasPrefix(p.key, "tcp_keep") {
+		if (strings.HasPrefix(p.Default, "0") && p.kind == integer && len(p.Default) > 1) ||
+			p.key == "seed" || strings.HasPrefix(p.key, "tcp_keep") {
 			continue // Skip file modes (shown in octal), seed (never shown) and the TCP keepalive parameters.
 		}
 		if got, err := p.check(p.Default, p.Default); err != nil || got != p.Default {
@@ -282,8 +289,10 @@ func TestRows(t *testing.T) {
 	}
 
 	for _, r := range rows {
-		if r.Name == "work_mem" && (r.Value != "1024" || r.Unit != "kB" || r.Source != "session" || r.ResetVal != "4096" ||
-			r.BootVal != "4096" || r.MinVal != "64" || r.Type != "integer" || r.Context != "user" || r.Shown != "1MB") {
+		if r.Name == "work_mem" &&
+			(r.Value != "1024" || r.Unit != "kB" || r.Source != "session" || r.ResetVal != "4096" ||
+				r.BootVal != "4096" || r.MinVal != "64" || r.Type != "integer" ||
+				r.Context != "user" || r.Shown != "1MB") {
 			t.Errorf("%+v", r)
 		}
 	}

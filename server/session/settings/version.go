@@ -39,6 +39,8 @@ func (s *Set) ReportsLaterVersion() bool {
 // errVersionFixed returns the error for an attempt to change VersionParameter within a session. Drivers read the
 // version only when they connect.
 func errVersionFixed() error {
-	return sqlstate.Errorf(sqlstate.CantChangeRuntimeParam, "parameter \"%s\" cannot be set after connection start", VersionParameter).
-		WithHint("Set it with ALTER ROLE, ALTER DATABASE or the connection option -c %s=N, and then reconnect.", VersionParameter)
+	return sqlstate.Errorf(sqlstate.CantChangeRuntimeParam, "parameter \"%s\" cannot be set after connection start",
+		VersionParameter).
+		WithHint("Set it with ALTER ROLE, ALTER DATABASE or the connection option -c %s=N, and then reconnect.",
+			VersionParameter)
 }

@@ -66,9 +66,12 @@ func KindOf(stmt parser.Statement) Kind {
 		return All
 	case *parser.PrepareStmt:
 		return KindOf(stmt.Query)
-	case nil, *parser.TransactionStmt, *parser.VariableSetStmt, *parser.VariableShowStmt, *parser.DiscardStmt, *parser.CheckpointStmt,
-		*parser.ExecuteStmt, *parser.DeallocateStmt, *parser.ExplainStmt, *parser.DeclareCursorStmt, *parser.FetchStmt, *parser.CloseStmt,
-		*parser.LockStmt, *parser.ListenStmt, *parser.UnlistenStmt, *parser.NotifyStmt, *parser.ConstraintsSetStmt, *parser.VacuumStmt,
+	case nil, *parser.TransactionStmt, *parser.VariableSetStmt, *parser.VariableShowStmt,
+		*parser.DiscardStmt, *parser.CheckpointStmt,
+		*parser.ExecuteStmt, *parser.DeallocateStmt, *parser.ExplainStmt, *parser.DeclareCursorStmt,
+		*parser.FetchStmt, *parser.CloseStmt,
+		*parser.LockStmt, *parser.ListenStmt, *parser.UnlistenStmt, *parser.NotifyStmt,
+		*parser.ConstraintsSetStmt, *parser.VacuumStmt,
 		*parser.ReindexStmt, *parser.LoadStmt, *parser.DoStmt, *parser.CallStmt:
 		return All
 	}

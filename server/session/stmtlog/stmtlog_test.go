@@ -55,7 +55,8 @@ func TestRules(t *testing.T) {
 			done := x.rules.Begin(&r, s)
 			time.Sleep(time.Second)
 			done()
-			if !x.rules.Enabled() || !slices.EqualFunc(r.lines, x.want, func(a slog.Attr, s string) bool { return a.String() == s }) {
+			if !x.rules.Enabled() ||
+				!slices.EqualFunc(r.lines, x.want, func(a slog.Attr, s string) bool { return a.String() == s }) {
 				t.Errorf("%+v: got %q, want %q", x.rules, r.lines, x.want)
 			}
 		})
@@ -110,7 +111,12 @@ func TestPasswordInParameter(t *testing.T) {
 		"SELECT run($1)": "ALTER ROLE a PASSWORD 'Hunter2'",
 	} {
 		var r recorder
-		Rules{All, -1, false}.Begin(&r, Statement{Text: text, Kind: All, Args: []pgtypes.Value{pgtypes.NewText(value)}, Types: []pgtypes.OID{pgtypes.Text}})
+		Rules{All, -1, false}.Begin(&r, Statement{
+			Text:  text,
+			Kind:  All,
+			Args:  []pgtypes.Value{pgtypes.NewText(value)},
+			Types: []pgtypes.OID{pgtypes.Text},
+		})
 		if line := r.lines[0].String(); !strings.Contains(line, "$1=***") {
 			t.Errorf("the log has %s", line)
 		}

@@ -107,7 +107,8 @@ func checkFields(t *testing.T, in []byte) {
 	case *pgproto3.Parse:
 		same = sql == d.Query
 	case *pgproto3.Bind:
-		text := len(d.Parameters) == 1 && d.Parameters[0] != nil && (len(d.ParameterFormatCodes) == 0 || d.ParameterFormatCodes[0] == 0)
+		text := len(d.Parameters) == 1 && d.Parameters[0] != nil &&
+			(len(d.ParameterFormatCodes) == 0 || d.ParameterFormatCodes[0] == 0)
 		same = statement == d.PreparedStatement && only == text && (!only || bytes.Equal(value, d.Parameters[0]))
 	}
 
@@ -119,7 +120,11 @@ func checkFields(t *testing.T, in []byte) {
 // FuzzMatcher checks that the input matches a learned message if and only if pgproto3 decodes the two alike, apart
 // from the holes, and that both find the same values.
 func FuzzMatcher(f *testing.F) {
-	keyed := &pgproto3.Bind{PreparedStatement: "p", ParameterFormatCodes: []int16{1, 0}, Parameters: [][]byte{{0, 0, 64, 0}, []byte("k")}}
+	keyed := &pgproto3.Bind{
+		PreparedStatement:    "p",
+		ParameterFormatCodes: []int16{1, 0},
+		Parameters:           [][]byte{{0, 0, 64, 0}, []byte("k")},
+	}
 	other := *keyed
 	other.Parameters = [][]byte{{0, 0, 64, 1}, []byte("key")}
 	f.Add(encode(keyed), slices.Concat(encode(&other), describe, execute, sync))
@@ -156,7 +161,8 @@ func FuzzMatcher(f *testing.F) {
 				t.Fatalf("got match=%v, want %v", !ok, ok)
 			}
 			want.values = got.values
-			if ok && (!reflect.DeepEqual(got, want) || !slices.EqualFunc(valuesOf(&e.template, &got.Filled), values, bytes.Equal)) {
+			if ok && (!reflect.DeepEqual(got, want) ||
+				!slices.EqualFunc(valuesOf(&e.template, &got.Filled), values, bytes.Equal)) {
 				t.Fatalf("got %+v, want %+v with the values %q", got, want, values)
 			}
 		}

@@ -106,7 +106,11 @@ func TestMatcher(t *testing.T) {
 		{[][]byte{p, execute, execute}, "p"},
 		{[][]byte{p, encode(&pgproto3.Execute{MaxRows: 1}), sync}, ""},
 		{[][]byte{p, encode(&pgproto3.Describe{ObjectType: 'S'}), execute, sync}, ""},
-		{[][]byte{encode(&pgproto3.Bind{DestinationPortal: "c", PreparedStatement: "p", ResultFormatCodes: []int16{0}}), execute, sync}, ""},
+		{[][]byte{
+			encode(&pgproto3.Bind{DestinationPortal: "c", PreparedStatement: "p", ResultFormatCodes: []int16{0}}),
+			execute,
+			sync,
+		}, ""},
 		{[][]byte{bind("p", 1), execute, sync}, ""},
 		{[][]byte{bind("unknown", 0), execute, sync}, ""},
 		{[][]byte{bind("param", 0, []byte("t")), execute, sync}, "param[t]+S+F"},
@@ -130,7 +134,8 @@ func TestMatcher(t *testing.T) {
 
 func TestPrediction(t *testing.T) {
 	c := newClient()
-	in := slices.Concat(query("BEGIN"), bind("p", 0), execute, bind("param", 0, []byte("t")), execute, sync, query("SELECT nextval('s', 'u')"))
+	in := slices.Concat(query("BEGIN"), bind("p", 0), execute, bind("param", 0, []byte("t")),
+		execute, sync, query("SELECT nextval('s', 'u')"))
 	want := c.scan(in)
 
 	c.lookups = 0

@@ -19,7 +19,11 @@ func encode(messages ...pgproto3.FrontendMessage) (b []byte) {
 func query(sql string) []byte { return encode(&pgproto3.Query{String: sql}) }
 
 func bind(statement string, resultFormat int16, values ...[]byte) []byte {
-	return encode(&pgproto3.Bind{PreparedStatement: statement, Parameters: values, ResultFormatCodes: []int16{resultFormat}})
+	return encode(&pgproto3.Bind{
+		PreparedStatement: statement,
+		Parameters:        values,
+		ResultFormatCodes: []int16{resultFormat},
+	})
 }
 
 func withHoles(message []byte) (Template, bool) {
@@ -99,10 +103,14 @@ func TestAround(t *testing.T) {
 
 func TestMessagesWithoutHoles(t *testing.T) {
 	for _, message := range [][]byte{
-		query("SELECT nextval('s', E'k')"), query("SELECT nextval('s', 'a''b')"), query("SELECT nextval('s', 'k') -- 'c'"),
-		query("SELECT nextval('s', 'abc'::varchar(2))"), query("SELECT nextval('s', 'a' || 'b')"), query("SELECT nextval('s', 'a'\n'b')"),
-		query("SELECT nextval(key => 'k', sequence => 's')"), query("SELECT nextval(E's')"), query("SELECT nextval(1) -- 's'"),
-		query("SELECT /* 's' */ nextval(1)"), query("SELECTnextval('s')"), query("SELECT nextval('s') -- '"), query("BEGIN"),
+		query("SELECT nextval('s', E'k')"), query("SELECT nextval('s', 'a''b')"),
+		query("SELECT nextval('s', 'k') -- 'c'"),
+		query("SELECT nextval('s', 'abc'::varchar(2))"), query("SELECT nextval('s', 'a' || 'b')"),
+		query("SELECT nextval('s', 'a'\n'b')"),
+		query("SELECT nextval(key => 'k', sequence => 's')"), query("SELECT nextval(E's')"),
+		query("SELECT nextval(1) -- 's'"),
+		query("SELECT /* 's' */ nextval(1)"), query("SELECTnextval('s')"),
+		query("SELECT nextval('s') -- '"), query("BEGIN"),
 		bind("p", 0, nil), bind("p", 0, []byte{}, []byte{}, []byte{}, []byte{}),
 	} {
 		if _, ok := withHoles(message); ok {

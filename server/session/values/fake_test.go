@@ -61,7 +61,9 @@ type pendingKeys func(context.Context) ([]engine.KeyResult, error)
 func (p pendingKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) { return p(ctx) }
 
 // StartAllocate keeps one counter for each key. The key "bad" fails, and ends its chain.
-func (n *node) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+func (n *node) StartAllocate(
+	_ context.Context, _ uint64, calls []engine.KeyCall, wake func(),
+) (values.PendingKeys, error) {
 	n.requests++
 	n.wake = wake
 	return pendingKeys(func(ctx context.Context) ([]engine.KeyResult, error) {
@@ -99,7 +101,9 @@ type pendingBlock func(context.Context) (sequence.Block, uint64, error)
 
 func (p pendingBlock) Wait(ctx context.Context) (sequence.Block, uint64, error) { return p(ctx) }
 
-func (h handle) execute(ctx context.Context, allocate func() (sequence.Block, uint64, error)) (sequence.Block, uint64, error) {
+func (h handle) execute(
+	ctx context.Context, allocate func() (sequence.Block, uint64, error),
+) (sequence.Block, uint64, error) {
 	once(&h.n.before)
 	if ctx.Err() != nil {
 		return sequence.Block{}, 0, ctx.Err()
@@ -108,7 +112,9 @@ func (h handle) execute(ctx context.Context, allocate func() (sequence.Block, ui
 	return allocate()
 }
 
-func (h handle) StartBlock(_ context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+func (h handle) StartBlock(
+	_ context.Context, owner, n uint64, wake func(),
+) (sequence.Block, uint64, values.PendingBlock, error) {
 	h.n.requests++
 	h.n.wake = wake
 	return sequence.Block{}, 0, pendingBlock(func(ctx context.Context) (sequence.Block, uint64, error) {
@@ -119,14 +125,18 @@ func (h handle) StartBlock(_ context.Context, owner, n uint64, wake func()) (seq
 	}), nil
 }
 
-func (h handle) StartDirect(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+func (h handle) StartDirect(
+	ctx context.Context, owner, n uint64, wake func(),
+) (sequence.Block, uint64, values.PendingBlock, error) {
 	h.n.direct++
 	return h.StartBlock(ctx, owner, n, wake)
 }
 
 func (h handle) NextRange(ctx context.Context, owner, n uint64, nearClock bool) (sequence.Block, uint64, error) {
 	h.n.requests++
-	return h.execute(ctx, func() (sequence.Block, uint64, error) { return h.Handle.NextRange(ctx, owner, n, nearClock) })
+	return h.execute(ctx, func() (sequence.Block, uint64, error) {
+		return h.Handle.NextRange(ctx, owner, n, nearClock)
+	})
 }
 
 func (h handle) Offline() bool    { return h.n.offline }
@@ -163,7 +173,12 @@ type session struct {
 }
 
 func newSession(t *testing.T, cache int64) *session {
-	s := &session{t: t, numbers: engine.NewNumbers(), node: &node{Backend: storebackend.New(), keys: map[string]int64{}}, cache: cache}
+	s := &session{
+		t:       t,
+		numbers: engine.NewNumbers(),
+		node:    &node{Backend: storebackend.New(), keys: map[string]int64{}},
+		cache:   cache,
+	}
 	db, _ := s.node.Catalog().Database("postgres")
 
 	role := func(name string) *engine.Role {
@@ -185,7 +200,15 @@ func newSession(t *testing.T, cache int64) *session {
 }
 
 func (s *session) caller() *values.Caller {
-	return &values.Caller{State: &s.state, PID: 1, Database: s.database, Backend: s.node, Host: s, Interrupt: &s.interrupt, View: s.View()}
+	return &values.Caller{
+		State:     &s.state,
+		PID:       1,
+		Database:  s.database,
+		Backend:   s.node,
+		Host:      s,
+		Interrupt: &s.interrupt,
+		View:      s.View(),
+	}
 }
 
 func (s *session) must(err error) {
@@ -244,14 +267,19 @@ func named(tx *engine.Tx) *engine.Sequence {
 // restart makes a transaction restart "s", which gives it a private position.
 func (s *session) restart(tx *engine.Tx, at int64) error {
 	pos, _ := s.node.Replicated(engine.SequenceID{Database: s.database, Sequence: named(tx).OID})
-	return tx.AlterSequence(named(tx), engine.Definition{Params: named(tx).Params, State: sequence.State{LastValue: at}, Restarted: true}, pos)
+	return tx.AlterSequence(named(tx),
+		engine.Definition{Params: named(tx).Params, State: sequence.State{LastValue: at}, Restarted: true}, pos)
 }
 
 // shuffle makes a transaction restart "s" as a shuffled sequence with the given secret.
 func (s *session) shuffle(tx *engine.Tx, secret byte) error {
 	seq := *named(tx)
-	seq.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: [16]byte{secret}}}
-	return tx.AlterSequence(&seq, engine.Definition{Params: seq.Params, State: sequence.State{LastValue: 1}, Restarted: true}, engine.Position{})
+	seq.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+		Values: engine.ShuffledValues,
+		Secret: [16]byte{secret},
+	}}
+	return tx.AlterSequence(&seq,
+		engine.Definition{Params: seq.Params, State: sequence.State{LastValue: 1}, Restarted: true}, engine.Position{})
 }
 
 // grant replaces joe's privileges on "s".
@@ -280,7 +308,10 @@ func (s *session) call(kind values.Kind, keys ...string) *values.Call {
 	}
 
 	for _, key := range keys {
-		c.Keys = append(c.Keys, engine.KeyCall{ID: engine.SequenceID{Database: s.database, Sequence: s.seq}, Keys: []string{key}})
+		c.Keys = append(c.Keys, engine.KeyCall{
+			ID:   engine.SequenceID{Database: s.database, Sequence: s.seq},
+			Keys: []string{key},
+		})
 	}
 
 	return c

@@ -47,7 +47,8 @@ var rules = []struct {
 	{"SET ROLE", want{denied, "2", denied, denied}, func(s *session) { s.view.Role = s.guest }},
 	{"read-only", want{readOnly, readOnly, readOnly, readOnly}, func(s *session) { s.view.ReadOnly = true }},
 	{"no leader", want{noLeader, noLeader, noLeader, noLeader}, func(s *session) { s.view.Current = false }},
-	{"no leader, offline", want{"2", "2", noLeader, noLeader}, func(s *session) { s.view.Current, s.node.offline = false, true }},
+	{"no leader, offline", want{"2", "2", noLeader, noLeader},
+		func(s *session) { s.view.Current, s.node.offline = false, true }},
 	{"offline, but renamed since the name was resolved", want{noLeader, noLeader, noLeader, noLeader}, func(s *session) {
 		s.view.Current, s.view.Unconfirmed, s.node.offline = false, s.node.Catalog(), true
 		s.change(func(tx *engine.Tx) error {
@@ -61,12 +62,14 @@ var rules = []struct {
 		s.unarchived = s.seq
 		s.grant(acl.Update)
 	}},
-	{"restarted", want{"50", "50", "50", "2"}, func(s *session) { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }},
+	{"restarted", want{"50", "50", "50", "2"},
+		func(s *session) { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }},
 	{"restarted under a lock", want{"50", "50", "50", "2"}, func(s *session) {
 		s.node.locked = true
 		s.node.before = func() { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }
 	}},
-	{"restarted by this transaction", want{"50", "50", "50", notReady}, func(s *session) { s.must(s.restart(s.begin(), 50)) }},
+	{"restarted by this transaction", want{"50", "50", "50", notReady},
+		func(s *session) { s.must(s.restart(s.begin(), 50)) }},
 	{"keys suspended", want{"2", "2", "2", notReady}, func(s *session) {
 		s.change(func(tx *engine.Tx) error { return tx.SetSuspension(s.seq, engine.KeysNotLoaded) })
 	}},
@@ -285,10 +288,12 @@ func TestParking(t *testing.T) {
 		second.node.wake()
 		third.cancel()
 		if !answered.Parking.Woken() || !interrupted.Parking.Woken() {
-			t.Errorf("woken by the answer: %t, by the cancellation: %t", answered.Parking.Woken(), interrupted.Parking.Woken())
+			t.Errorf("woken by the answer: %t, by the cancellation: %t",
+				answered.Parking.Woken(), interrupted.Parking.Woken())
 		}
 
-		second.expect("1 "+canceled, outcomeOf(answered, second.caller().Finish(answered)), outcomeOf(interrupted, third.caller().Finish(interrupted)))
+		second.expect("1 "+canceled, outcomeOf(answered, second.caller().Finish(answered)),
+			outcomeOf(interrupted, third.caller().Finish(interrupted)))
 	}
 }
 

@@ -77,7 +77,8 @@ func (n *Node) CheckReleased() error {
 	cached := n.cached.Load()
 	open := n.consumers.Load()
 	if used != 0 || cached != 0 || open != 0 {
-		return fmt.Errorf("%d bytes are still charged (%d for caches), and %d session accounts are open", used, cached, open)
+		return fmt.Errorf("%d bytes are still charged (%d for caches), and %d session accounts are open",
+			used, cached, open)
 	}
 
 	return nil

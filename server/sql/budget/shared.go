@@ -84,7 +84,8 @@ func (a *Account) KeepResult(result [][]pgtypes.Value) error {
 				visit(record.Fields)
 			} else if v.Text() == "" {
 				continue
-			} else if start, size := sharedRowAt(unsafe.Pointer(unsafe.StringData(v.Text()))); size > 0 && !counted[start] {
+			} else if start, size := sharedRowAt(unsafe.Pointer(unsafe.StringData(v.Text()))); size > 0 &&
+				!counted[start] {
 				counted[start] = true
 				total += size
 			}

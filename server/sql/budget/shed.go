@@ -54,7 +54,8 @@ func (s Shortage) Error() *sqlstate.Error {
 			WithHint(advice + "If the error persists, give the server more memory.")
 	}
 
-	return e.WithDetail("The sessions have reached the server's total query memory limit of %s. "+usage, Size(s.Limit), Size(s.Session), Size(s.Role)).
+	return e.WithDetail("The sessions have reached the server's total query memory limit of %s. "+usage,
+		Size(s.Limit), Size(s.Session), Size(s.Role)).
 		WithHint(advice + "The server's --query-memory option sets this limit.")
 }
 
@@ -252,7 +253,8 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 
 		// Caches alone never make a session a victim, because it drops them after its current message.
 		r.used += used
-		if used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || (used == r.most && s == requester)) {
+		if used-s.cached.Load() > small && !(spares && s.superuser) &&
+			(used > r.most || (used == r.most && s == requester)) {
 			r.most = used
 			r.largest = s
 		}

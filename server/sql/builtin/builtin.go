@@ -156,7 +156,13 @@ var load = sync.OnceValue(func() *tables {
 	})
 
 	lines("pg_cast", func(f []string) {
-		c := &Cast{Source: num(f[1]), Target: num(f[2]), Func: t.functionByOID[num(f[3])], Context: f[4][0], Method: f[5][0]}
+		c := &Cast{
+			Source:  num(f[1]),
+			Target:  num(f[2]),
+			Func:    t.functionByOID[num(f[3])],
+			Context: f[4][0],
+			Method:  f[5][0],
+		}
 		t.casts[castKey{c.Source, c.Target}] = c
 		t.allCasts = append(t.allCasts, c)
 	})

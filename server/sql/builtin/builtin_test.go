@@ -14,7 +14,8 @@ func TestTablesAreWhole(t *testing.T) {
 		t.Errorf("%d relations, pg_class is %v", len(relations().byOID), r)
 	}
 	if len(tab.functionByOID) < 3000 || len(tab.operatorByOID) < 700 || len(tab.allCasts) < 200 {
-		t.Fatalf("%d functions, %d operators, %d casts", len(tab.functionByOID), len(tab.operatorByOID), len(tab.allCasts))
+		t.Fatalf("%d functions, %d operators, %d casts",
+			len(tab.functionByOID), len(tab.operatorByOID), len(tab.allCasts))
 	}
 
 	for _, op := range tab.operatorByOID {
@@ -54,7 +55,8 @@ func TestSequenceFunctions(t *testing.T) {
 	}
 
 	fn, _ := FunctionByOID(3078)
-	if len(fn.Out) != 7 || fn.Out[0] != (OutArg{"start_value", pgtypes.Int8}) || fn.Out[6] != (OutArg{"data_type", pgtypes.Oid}) {
+	if len(fn.Out) != 7 || fn.Out[0] != (OutArg{"start_value", pgtypes.Int8}) ||
+		fn.Out[6] != (OutArg{"data_type", pgtypes.Oid}) {
 		t.Errorf("pg_sequence_parameters: columns %+v", fn.Out)
 	}
 	if c, ok := FindCast(pgtypes.Text, pgtypes.Regclass); !ok || c.Context != 'i' || c.Func.Source != "text_regclass" {

@@ -25,7 +25,8 @@ type Extension struct {
 // supportedExtensions lists the extensions that can be created. Those without functions or types only affect how rows are
 // stored, indexed or counted, so they have no effect in seqd.
 var supportedExtensions = map[string]bool{
-	"plpgsql": true, "btree_gin": true, "btree_gist": true, "pg_prewarm": true, "pg_stat_statements": true, "pg_trgm": true,
+	"plpgsql": true, "btree_gin": true, "btree_gist": true, "pg_prewarm": true,
+	"pg_stat_statements": true, "pg_trgm": true,
 	"pgcrypto": true, "uuid-ossp": true, "citext": true, "hstore": true, engine.KeysExtension: true,
 }
 
@@ -111,7 +112,11 @@ func (t *extensionTables) addFunction(fn *Function) {
 	for i, typ := range fn.Args {
 		args[i] = pgtypes.Format(typ)
 	}
-	t.members[fn.OID] = ExtensionMember{Extension: fn.Extension, Name: fn.Name, Args: "(" + strings.Join(args, ",") + ")"}
+	t.members[fn.OID] = ExtensionMember{
+		Extension: fn.Extension,
+		Name:      fn.Name,
+		Args:      "(" + strings.Join(args, ",") + ")",
+	}
 }
 
 // Extensions returns all extensions, sorted by name. The caller must not modify the slice.

@@ -43,7 +43,8 @@ func (t *extensionTables) addKeys() {
 	}
 
 	declare("nextval", "nextval", pgtypes.Int8, "sequence key", pgtypes.Regclass, pgtypes.Text)
-	declare("nextval", "nextval_request", pgtypes.Int8, "sequence key request", pgtypes.Regclass, pgtypes.Text, pgtypes.Text)
+	declare("nextval", "nextval_request", pgtypes.Int8, "sequence key request",
+		pgtypes.Regclass, pgtypes.Text, pgtypes.Text)
 	declare("nextvals", "nextvals", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys", pgtypes.Regclass, pgtypes.TextArray)
 
 	// There must be no variant with a single key. It would capture calls with untyped arrays, because text is a

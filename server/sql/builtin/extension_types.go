@@ -13,7 +13,16 @@ import (
 
 // declare adds a strict, immutable function whose implementation is registered under source.
 func (t *extensionTables) declare(extension, name, source string, result pgtypes.OID, args ...pgtypes.OID) *Function {
-	fn := &Function{Extension: extension, Name: name, Source: source, Kind: 'f', Volatility: 'i', Strict: true, Result: result, Args: args}
+	fn := &Function{
+		Extension:  extension,
+		Name:       name,
+		Source:     source,
+		Kind:       'f',
+		Volatility: 'i',
+		Strict:     true,
+		Result:     result,
+		Args:       args,
+	}
 	fn.OID = uint32(engine.ExtensionOID(fmt.Sprint(extension, ".", name, args)))
 	fn.names(nil, "", nil)
 	t.addFunction(fn)
@@ -24,7 +33,14 @@ func (t *extensionTables) declare(extension, name, source string, result pgtypes
 func (t *extensionTables) declareOperator(name string, fn *Function) {
 	m := ExtensionMember{Extension: fn.Extension, Name: name, Operator: true}
 	t.members[m.OID()] = m
-	t.operators[name] = append(t.operators[name], &Operator{OID: m.OID(), Name: name, Left: fn.Args[0], Right: fn.Args[1], Result: fn.Result, Func: fn})
+	t.operators[name] = append(t.operators[name], &Operator{
+		OID:    m.OID(),
+		Name:   name,
+		Left:   fn.Args[0],
+		Right:  fn.Args[1],
+		Result: fn.Result,
+		Func:   fn,
+	})
 }
 
 // declareCast adds a cast. If fn is nil, the types are binary coercible.
@@ -48,7 +64,9 @@ func (t *extensionTables) addCitext(ci pgtypes.OID) {
 		}
 	}
 
-	for _, op := range [][2]string{{"~", "texticregexeq"}, {"!~", "texticregexne"}, {"~~", "texticlike"}, {"!~~", "texticnlike"}} {
+	for _, op := range [][2]string{
+		{"~", "texticregexeq"}, {"!~", "texticregexne"}, {"~~", "texticlike"}, {"!~~", "texticnlike"},
+	} {
 		for _, pattern := range []pgtypes.OID{ci, text} {
 			fn := t.declare(x, op[1], op[1], boolean, ci, pattern)
 			t.declareOperator(op[0], fn)
@@ -92,7 +110,12 @@ func (t *extensionTables) addCitextSearches(ci pgtypes.OID) {
 	for _, f := range []struct {
 		name   string
 		result pgtypes.OID
-	}{{"regexp_match", texts}, {"regexp_matches", texts}, {"regexp_split_to_array", texts}, {"regexp_split_to_table", text}} {
+	}{
+		{"regexp_match", texts},
+		{"regexp_matches", texts},
+		{"regexp_split_to_array", texts},
+		{"regexp_split_to_table", text},
+	} {
 		define(f.name, f.name+"(S, P, 'i')", f.result)
 		define(f.name, f.name+"(S, P, 'i' || $3)", f.result, text)
 	}

@@ -116,7 +116,13 @@ func (t *tables) addLater(add func(*Function)) {
 		fn := laterFunction(line)
 		add(fn)
 		if typ, ok := pgtypes.TypeByName(fn.Name); ok && typ.OID == fn.Result {
-			t.casts[castKey{fn.Args[0], fn.Result}] = &Cast{Source: fn.Args[0], Target: fn.Result, Func: fn, Context: 'e', Method: 'f'}
+			t.casts[castKey{fn.Args[0], fn.Result}] = &Cast{
+				Source:  fn.Args[0],
+				Target:  fn.Result,
+				Func:    fn,
+				Context: 'e',
+				Method:  'f',
+			}
 		}
 	}
 }

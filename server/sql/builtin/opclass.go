@@ -163,7 +163,10 @@ func FindKeyOperators(key, foreign pgtypes.OID) KeyOperators {
 
 func findKeyOperators(key, foreign pgtypes.OID) (k KeyOperators) {
 	if pgtypes.IsCitext(key) || key == pgtypes.Hstore {
-		return KeyOperators{Takes: key, Key: ExtensionMember{Extension: extensions().members[key].Extension, Name: "="}.OID()}
+		return KeyOperators{
+			Takes: key,
+			Key:   ExtensionMember{Extension: extensions().members[key].Extension, Name: "="}.OID(),
+		}
 	}
 
 	class := DefaultOpClass(BTree, key)
@@ -192,7 +195,8 @@ func equality(family uint32, left, right pgtypes.OID) uint32 {
 	strategy := r.ColumnAt("amopstrategy")
 	op := r.ColumnAt("amopopr")
 	for _, row := range r.Rows() {
-		if row[of].OID() == family && row[strategy].Int() == equalStrategy && row[l].OID() == left && row[rt].OID() == right {
+		if row[of].OID() == family && row[strategy].Int() == equalStrategy &&
+			row[l].OID() == left && row[rt].OID() == right {
 			return row[op].OID()
 		}
 	}

@@ -22,11 +22,13 @@ func (f *Function) OfEndedLeases() bool { return f.OID == endedLeasesOID || f.OI
 func own() []*Function {
 	return []*Function{
 		withDefault(ownFunction(9920, "resume_keys", "i sequence regclass, i skip int8, o resumed bool"), "0"),
-		ownTable(9921, "stat_keys", "o sequence regclass, o schemaname name, o sequencename name, o keys int8, o requests int8, o bytes int8, "+
-			"o suspended bool, o key_offset int8"),
+		ownTable(9921, "stat_keys",
+			"o sequence regclass, o schemaname name, o sequencename name, o keys int8, o requests int8, o bytes int8, "+
+				"o suspended bool, o key_offset int8"),
 		withDefault(ownFunction(9922, "resume", "i sequence regclass, i skip int8, o resumed bool"), "0"),
-		ownTable(9923, "suspended_sequences", "o sequence regclass, o schemaname name, o sequencename name, o missing text, o cause text, "+
-			"o reason text, o hint text"),
+		ownTable(9923, "suspended_sequences",
+			"o sequence regclass, o schemaname name, o sequencename name, o missing text, o cause text, "+
+				"o reason text, o hint text"),
 		ownFunction(9924, "remove_key_offset", "i sequence regclass, o removed bool"),
 		ownFunction(9925, "end_hold", "o ended bool"),
 		ownFunction(9900, "nextval_range", "i sequence regclass, i count int8, o first int8, o last int8"),
@@ -35,19 +37,24 @@ func own() []*Function {
 		ownFunction(9903, "release", "i pool text, i number int8, i token int8, o released bool"),
 		ownFunction(9910, "advance", "i sequence regclass, i value int8, o advance int8"),
 		ownFunction(9911, "position_of", "i sequence regclass, i value int8, o position_of int8"),
-		withDefault(ownFunction(9912, "advance_shuffled", "i sequence regclass, i ids int8[], i force bool, o advance_shuffled int8"), "false"),
-		ownTable(9904, "leases", "o pool text, o number int8, o token int8, o duration interval, o remaining interval, "+
-			"o role name, o application text, o address text"),
-		ownTable(endedLeasesOID, "ended_leases", "o pool text, o number int8, o token int8, o duration interval, o remaining interval, "+
-			"o role name, o application text, o address text, o revoked bool"),
+		withDefault(ownFunction(9912, "advance_shuffled",
+			"i sequence regclass, i ids int8[], i force bool, o advance_shuffled int8"), "false"),
+		ownTable(9904, "leases",
+			"o pool text, o number int8, o token int8, o duration interval, o remaining interval, "+
+				"o role name, o application text, o address text"),
+		ownTable(endedLeasesOID, "ended_leases",
+			"o pool text, o number int8, o token int8, o duration interval, o remaining interval, "+
+				"o role name, o application text, o address text, o revoked bool"),
 		ownFunction(freeOID, "free", "i pool text, i number int8, i token int8, o freed bool"),
-		ownTable(9905, "stat_sequences", "o schemaname name, o sequencename name, o last_value int8, o used_percent float8, o values_left int8, "+
-			"o limited_by text, o ends_at timestamptz, o values_given int8, o per_second float8, o per_hour float8, "+
-			"o skipped int8, o skipped_by_crash int8, o skipped_by_leader_change int8, o skipped_by_sessions int8, o skipped_by_setval int8, "+
-			"o skipped_by_nodes int8, o last_drawn timestamptz, o last_role name, o last_application text, o last_address text, o since timestamptz, "+
-			"o exact bool"),
-		ownTable(9906, "who", "i sequence regclass, i value int8, o outcome text, o first int8, o last int8, o taken timestamptz, "+
-			"o until timestamptz, o role name, o application text, o address text, o node text, o pid int8"),
+		ownTable(9905, "stat_sequences",
+			"o schemaname name, o sequencename name, o last_value int8, o used_percent float8, o values_left int8, "+
+				"o limited_by text, o ends_at timestamptz, o values_given int8, o per_second float8, o per_hour float8, "+
+				"o skipped int8, o skipped_by_crash int8, o skipped_by_leader_change int8, o skipped_by_sessions int8, o skipped_by_setval int8, "+
+				"o skipped_by_nodes int8, o last_drawn timestamptz, o last_role name, o last_application text, o last_address text, o since timestamptz, "+
+				"o exact bool"),
+		ownTable(9906, "who",
+			"i sequence regclass, i value int8, o outcome text, o first int8, o last int8, o taken timestamptz, "+
+				"o until timestamptz, o role name, o application text, o address text, o node text, o pid int8"),
 		stable(ownFunction(9930, "time_of", "i sequence regclass, i value int8, o time_of timestamptz")),
 		stable(ownFunction(9931, "value_at", "i sequence regclass, i at timestamptz, o value_at int8")),
 	}
@@ -80,9 +87,17 @@ func OwnRows(catalog *Relation) (rows [][]pgtypes.Value) {
 	case "pg_proc":
 		for _, fn := range own() {
 			add(map[string]string{
-				"oid": fmt.Sprint(fn.OID), "proname": fn.Name, "pronamespace": ownSchemaOID, "proowner": fmt.Sprint(engine.BootstrapSuperuser),
-				"prolang": internalLanguage, "prokind": string(fn.Kind), "prosecdef": "f", "provolatile": string(fn.Volatility),
-				"proparallel": "u", "prorettype": fmt.Sprint(fn.Result), "prosrc": fn.Source,
+				"oid":          fmt.Sprint(fn.OID),
+				"proname":      fn.Name,
+				"pronamespace": ownSchemaOID,
+				"proowner":     fmt.Sprint(engine.BootstrapSuperuser),
+				"prolang":      internalLanguage,
+				"prokind":      string(fn.Kind),
+				"prosecdef":    "f",
+				"provolatile":  string(fn.Volatility),
+				"proparallel":  "u",
+				"prorettype":   fmt.Sprint(fn.Result),
+				"prosrc":       fn.Source,
 			})
 		}
 	}
@@ -127,7 +142,16 @@ func ownTable(oid uint32, name, params string) *Function {
 // each parameter. The implementation is registered under the qualified name, which cannot collide with
 // the name of one of PostgreSQL's C functions.
 func ownFunction(oid uint32, name, params string) *Function {
-	fn := &Function{OID: oid, Schema: OwnSchema, Name: name, Kind: 'f', Volatility: 'v', Strict: true, Result: pgtypes.Record, Source: OwnSchema + "." + name}
+	fn := &Function{
+		OID:        oid,
+		Schema:     OwnSchema,
+		Name:       name,
+		Kind:       'f',
+		Volatility: 'v',
+		Strict:     true,
+		Result:     pgtypes.Record,
+		Source:     OwnSchema + "." + name,
+	}
 	var types []pgtypes.OID
 	var names []string
 	modes := ""

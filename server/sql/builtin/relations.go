@@ -59,7 +59,14 @@ func SchemaName(oid uint32) (string, bool) {
 var relations = sync.OnceValue(func() *relationTable {
 	t := &relationTable{byName: map[relationName]*Relation{}, byOID: map[uint32]*Relation{}}
 	lines("pg_class", func(f []string) {
-		r := &Relation{OID: num(f[0]), Name: f[1], SchemaOID: num(f[2]), Schema: schemaNames[num(f[2])], RowType: num(f[3]), Kind: f[16][0]}
+		r := &Relation{
+			OID:       num(f[0]),
+			Name:      f[1],
+			SchemaOID: num(f[2]),
+			Schema:    schemaNames[num(f[2])],
+			RowType:   num(f[3]),
+			Kind:      f[16][0],
+		}
 		t.byName[relationName{r.Schema, r.Name}] = r
 		t.byOID[r.OID] = r
 		t.list = append(t.list, r)

@@ -118,7 +118,11 @@ func writeAll(o *Options, fields []Field) ([]byte, error) {
 func FuzzRead(f *testing.F) {
 	for format := range formats {
 		for _, data := range []string{
-			"a\tb\n\\N\t\\x41\\101\\\n\n\\.\n", "a,b\r\n\"1\r\n\"\"\",\r\n\\.\r\n", "a,b\r'\\'',N\r", "a|b\n\x83\x5c|\xa5\x5c\n", "é\t\xf0\x9f",
+			"a\tb\n\\N\t\\x41\\101\\\n\n\\.\n",
+			"a,b\r\n\"1\r\n\"\"\",\r\n\\.\r\n",
+			"a,b\r'\\'',N\r",
+			"a|b\n\x83\x5c|\xa5\x5c\n",
+			"é\t\xf0\x9f",
 			signature + "\x00\x00\x00\x00\x00\x00\x00\x01x\x00\x02\x00\x00\x00\x01a\xff\xff\xff\xff\xff\xff",
 		} {
 			f.Add(uint8(format), uint8(0), []byte(data))
@@ -163,7 +167,11 @@ func FuzzRead(f *testing.F) {
 
 func TestEndlessRowIsRejected(t *testing.T) {
 	start := signature + strings.Repeat("\x00", 8) + "\x00\x02\x30\x00\x00\x00"
-	source := &parts{data: append([]byte(start), make([]byte, 2*chunkSize-len(start))...), size: chunkSize, endless: true}
+	source := &parts{
+		data:    append([]byte(start), make([]byte, 2*chunkSize-len(start))...),
+		size:    chunkSize,
+		endless: true,
+	}
 	_, err := readAll(twoColumns(t, []string{"format", "binary"}), source)
 	if sqlstate.CodeOf(err) != sqlstate.ProgramLimitExceeded || source.reserved < MaxLength {
 		t.Errorf("got %v after %d bytes were reserved", err, source.reserved)

@@ -73,7 +73,8 @@ func (in *input) fill() (bool, error) {
 
 	length := len(in.buf)
 	if length > MaxLength {
-		return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "COPY line exceeds the maximum length of %d bytes", MaxLength).
+		return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"COPY line exceeds the maximum length of %d bytes", MaxLength).
 			WithHint("Check that the data has the format and line endings that the COPY options specify.")
 	}
 

@@ -191,7 +191,8 @@ func rejectLimit(option parser.CopyOption) (int64, error) {
 		return 0, err
 	}
 	if limit.Int() <= 0 {
-		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "REJECT_LIMIT (%d) must be greater than zero", limit.Int())
+		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"REJECT_LIMIT (%d) must be greater than zero", limit.Int())
 	}
 
 	return limit.Int(), nil
@@ -200,7 +201,8 @@ func rejectLimit(option parser.CopyOption) (int64, error) {
 func (o *Options) setHeader(option parser.CopyOption, from bool) (err error) {
 	if strings.EqualFold(option.Text, "match") {
 		if !from {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot use \"%s\" with HEADER in COPY TO", option.Text)
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"cannot use \"%s\" with HEADER in COPY TO", option.Text)
 		}
 		o.header = true
 		o.matchHeader = true
@@ -249,9 +251,11 @@ func (o *Options) checkCharacters() error {
 	case strings.ContainsAny(o.delimiter, "\r\n"):
 		return sqlstate.New(sqlstate.InvalidParameterValue, "COPY delimiter cannot be newline or carriage return")
 	case strings.ContainsAny(o.null, "\r\n"):
-		return sqlstate.New(sqlstate.InvalidParameterValue, "COPY null representation cannot use newline or carriage return")
+		return sqlstate.New(sqlstate.InvalidParameterValue,
+			"COPY null representation cannot use newline or carriage return")
 	case strings.ContainsAny(o.defaultMarker, "\r\n"):
-		return sqlstate.New(sqlstate.InvalidParameterValue, "COPY default representation cannot use newline or carriage return")
+		return sqlstate.New(sqlstate.InvalidParameterValue,
+			"COPY default representation cannot use newline or carriage return")
 	case !o.CSV && strings.Contains(`\.abcdefghijklmnopqrstuvwxyz0123456789`, o.delimiter):
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "COPY delimiter cannot be \"%s\"", o.delimiter)
 	}
@@ -324,7 +328,8 @@ func CheckColumns(available, listed []string, relation string) error {
 		case !slices.Contains(available, name) && relation == "":
 			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" does not exist", name)
 		case !slices.Contains(available, name):
-			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, relation)
+			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist",
+				name, relation)
 		case slices.Contains(listed[:i], name):
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", name)
 		}
@@ -347,7 +352,8 @@ func (o *Options) SetColumns(available, copied []string, relation string) error 
 			at := slices.Index(copied, name)
 			if at < 0 {
 				option := [...]string{"FORCE_QUOTE", "FORCE_NOT_NULL", "FORCE_NULL"}[i]
-				return sqlstate.Errorf(sqlstate.InvalidColumnReference, "%s column \"%s\" not referenced by COPY", option, name)
+				return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+					"%s column \"%s\" not referenced by COPY", option, name)
 			}
 			set.applies[at] = true
 		}

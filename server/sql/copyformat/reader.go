@@ -134,9 +134,11 @@ func (r *Reader) checkHeader() error {
 	for i, f := range r.fields {
 		switch {
 		case f.Null:
-			return badFormat("column name mismatch in header line field %d: got null value (\"%s\"), expected \"%s\"", i+1, r.options.null, names[i])
+			return badFormat("column name mismatch in header line field %d: got null value (\"%s\"), expected \"%s\"",
+				i+1, r.options.null, names[i])
 		case string(f.Data) != names[i]:
-			return badFormat("column name mismatch in header line field %d: got \"%s\", expected \"%s\"", i+1, f.Data, names[i])
+			return badFormat("column name mismatch in header line field %d: got \"%s\", expected \"%s\"",
+				i+1, f.Data, names[i])
 		}
 	}
 

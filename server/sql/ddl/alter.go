@@ -21,7 +21,8 @@ func (s *executor) altered(object parser.ObjectType, name parser.RangeVar, ifExi
 
 	if found == nil {
 		if r, ok := query.SystemRelation(name.Schema, name.Name); ok {
-			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", r.Name)
+			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+				"permission denied: \"%s\" is a system catalog", r.Name)
 		}
 		if !ifExists {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
@@ -51,7 +52,9 @@ func (s *executor) altered(object parser.ObjectType, name parser.RangeVar, ifExi
 
 // toAlter begins an ALTER statement. It returns the command tag and the relation. The relation is nil if it does not
 // exist and the statement has IF EXISTS.
-func (s *executor) toAlter(object parser.ObjectType, name parser.RangeVar, ifExists bool) (tag string, found engine.Relation, err error) {
+func (s *executor) toAlter(
+	object parser.ObjectType, name parser.RangeVar, ifExists bool,
+) (tag string, found engine.Relation, err error) {
 	tag = "ALTER " + strings.ToUpper(string(object))
 	if err := s.CheckWritable(tag); err != nil {
 		return "", nil, err
@@ -62,7 +65,9 @@ func (s *executor) toAlter(object parser.ObjectType, name parser.RangeVar, ifExi
 
 // replace changes a property of a relation. The property must not affect the values that a sequence returns. If the
 // relation is a sequence, it is locked before it is passed to change.
-func (s *executor) replace(object parser.ObjectType, name parser.RangeVar, ifExists bool, change func(engine.Relation) error) (string, error) {
+func (s *executor) replace(
+	object parser.ObjectType, name parser.RangeVar, ifExists bool, change func(engine.Relation) error,
+) (string, error) {
 	tag, found, err := s.toAlter(object, name, ifExists)
 	if err != nil || found == nil {
 		return tag, err
@@ -186,7 +191,8 @@ func (s *executor) setPersistence(a *parser.AlterPersistenceStmt) (string, error
 
 	switch seq.Persistence {
 	case engine.Temporary:
-		return "", sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change logged status of table \"%s\" because it is temporary", seq.Name)
+		return "", sqlstate.Errorf(sqlstate.InvalidTableDefinition,
+			"cannot change logged status of table \"%s\" because it is temporary", seq.Name)
 	case engine.Persistence(a.Persistence):
 		return tag, nil
 	}

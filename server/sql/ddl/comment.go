@@ -128,7 +128,8 @@ func (s *executor) commentedColumn(names []string) (engine.Class, engine.OID, in
 	}
 
 	if !hasColumn(r, column) {
-		return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, name)
+		return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedColumn,
+			"column \"%s\" of relation \"%s\" does not exist", column, name)
 	}
 
 	err = sqlstate.Errorf(sqlstate.WrongObjectType, "cannot set comment on relation \"%s\"", name).
@@ -164,12 +165,14 @@ func (s *executor) commentedConstraint(name string, on []string) (engine.Class, 
 			return engine.ClassConstraint, c.OID, 0, s.mustOwn(table.Owner, "relation", table.Name)
 		}
 		if notNullColumn(table, name, true) != 0 {
-			return 0, 0, 0, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support comments on NOT NULL constraints").
+			return 0, 0, 0, sqlstate.New(sqlstate.FeatureNotSupported,
+				"seqd does not support comments on NOT NULL constraints").
 				WithHint("Comment on the column instead.")
 		}
 	}
 
-	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", name, relation)
+	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist",
+		name, relation)
 }
 
 // commentedCheck finds a constraint of a domain.
@@ -190,5 +193,6 @@ func (s *executor) commentedCheck(name string, on []string) (engine.Class, engin
 		}
 	}
 
-	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for domain %s does not exist", name, pgtypes.Format(pgtypes.OID(t.OID)))
+	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for domain %s does not exist",
+		name, pgtypes.Format(pgtypes.OID(t.OID)))
 }

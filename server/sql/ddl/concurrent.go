@@ -145,7 +145,8 @@ func (s *executor) lockUsedTypes(old, o engine.Object) error {
 		if err != nil {
 			return err
 		}
-		if seen != nil && seen.Version != now.Version && !engine.IsPrivate(now.Version) && namesRenamedLabel(u.text, seen, now) {
+		if seen != nil && seen.Version != now.Version && !engine.IsPrivate(now.Version) &&
+			namesRenamedLabel(u.text, seen, now) {
 			return errConcurrentChange()
 		}
 	}
@@ -177,7 +178,8 @@ func (s *executor) lockWithBaseDomains(oid engine.OID) (*engine.Type, error) {
 func namesRenamedLabel(text string, before, after *engine.Type) bool {
 	return slices.ContainsFunc(before.Labels, func(l engine.Label) bool {
 		at := labelAt(after, l.Name)
-		return (at < 0 || after.Labels[at].OID != l.OID) && query.RenamedLabel(text, pgtypes.OID(before.OID), l.Name, l.Name+"x") != text
+		return (at < 0 || after.Labels[at].OID != l.OID) &&
+			query.RenamedLabel(text, pgtypes.OID(before.OID), l.Name, l.Name+"x") != text
 	})
 }
 

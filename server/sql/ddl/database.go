@@ -83,7 +83,8 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 		return "", namespace.Denied("permission denied to copy database \"%s\"", template)
 	}
 
-	if err := s.CheckDatabaseNotInUse(source.OID, "source database \"%s\" is being accessed by other users", template); err != nil {
+	if err := s.CheckDatabaseNotInUse(source.OID, "source database \"%s\" is being accessed by other users",
+		template); err != nil {
 		return "", err
 	}
 
@@ -116,7 +117,9 @@ var (
 )
 
 // databaseOptions returns the options by name. It rejects one that is unknown or given twice.
-func (s *executor) databaseOptions(list []parser.DatabaseOption, known []string) (map[string]*parser.DatabaseOption, error) {
+func (s *executor) databaseOptions(
+	list []parser.DatabaseOption, known []string,
+) (map[string]*parser.DatabaseOption, error) {
 	options := map[string]*parser.DatabaseOption{}
 	for i := range list {
 		o := &list[i]
@@ -143,7 +146,10 @@ func (s *executor) databaseOptions(list []parser.DatabaseOption, known []string)
 
 // commonOptions applies the options that both CREATE and ALTER DATABASE have.
 func (s *executor) commonOptions(info *engine.DatabaseInfo, options map[string]*parser.DatabaseOption) error {
-	for name, to := range map[string]*bool{"is_template": &info.IsTemplate, "allow_connections": &info.AllowConnections} {
+	for name, to := range map[string]*bool{
+		"is_template":       &info.IsTemplate,
+		"allow_connections": &info.AllowConnections,
+	} {
 		if o := options[name]; o != nil && !o.Default {
 			v, ok := booleanOption(o)
 			if !ok {
@@ -203,8 +209,10 @@ func (s *executor) checkEncoding(o *parser.DatabaseOption) error {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, invalid, o.Value).At(int(o.Pos))
 	}
 
-	return s.Omit(OmitEncoding, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support databases with encoding \"%s\"", e.Name).
-		WithHint("All seqd databases use UTF8, so omit ENCODING. A client can still use %s by setting client_encoding.", e.Name))
+	return s.Omit(OmitEncoding,
+		sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support databases with encoding \"%s\"", e.Name).
+			WithHint("All seqd databases use UTF8, so omit ENCODING. A client can still use %s by setting client_encoding.",
+				e.Name))
 }
 
 // checkFixedOptions validates the options that have no effect. All databases are in the default tablespace.
@@ -235,9 +243,11 @@ func checkLocaleOptions(options map[string]*parser.DatabaseOption) error {
 	locale := value("builtin_locale")
 	switch {
 	case locale != "" && provider != "builtin":
-		return sqlstate.New(sqlstate.InvalidObjectDefinition, "BUILTIN_LOCALE cannot be specified unless locale provider is builtin")
+		return sqlstate.New(sqlstate.InvalidObjectDefinition,
+			"BUILTIN_LOCALE cannot be specified unless locale provider is builtin")
 	case value("icu_rules") != "" && provider != "icu":
-		return sqlstate.New(sqlstate.InvalidObjectDefinition, "ICU rules cannot be specified unless locale provider is ICU")
+		return sqlstate.New(sqlstate.InvalidObjectDefinition,
+			"ICU rules cannot be specified unless locale provider is ICU")
 	case !slices.Contains([]string{"", "C", "C.UTF-8", "C.UTF8", "PG_UNICODE_FAST"}, locale):
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "invalid locale name \"%s\" for builtin provider", locale)
 	}
@@ -259,7 +269,8 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 	db, err := s.existingDatabase(d.Name)
 	if err != nil {
 		if d.IfExists && sqlstate.CodeOf(err) == sqlstate.InvalidCatalogName {
-			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "database \"%s\" does not exist, skipping", d.Name))
+			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+				"database \"%s\" does not exist, skipping", d.Name))
 			return tag, nil
 		}
 		return "", err

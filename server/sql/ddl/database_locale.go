@@ -12,7 +12,9 @@ import (
 
 // setLocale sets the locale of a new database from its options and its template. It sends a warning for each
 // requested behavior that the database will not have.
-func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Database, options map[string]*parser.DatabaseOption) {
+func (s *executor) setLocale(
+	info *engine.DatabaseInfo, template *engine.Database, options map[string]*parser.DatabaseOption,
+) {
 	option := func(inherited string, names ...string) string {
 		for _, name := range names {
 			if o := options[name]; o != nil && !o.Default {
@@ -31,7 +33,8 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 
 	order := option(info.Collate, "icu_locale")
 	if _, supported := locale.Collate(order); !supported {
-		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the sort order of locale \"%s\"", order).
+		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+			"seqd does not support the sort order of locale \"%s\"", order).
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
 		info.Collate = ""
 	}
@@ -48,12 +51,14 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 	}
 
 	if !supported {
-		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the case conversion of locale \"%s\"", conversion).
+		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+			"seqd does not support the case conversion of locale \"%s\"", conversion).
 			WithHint("The database converts case as the locale C.UTF-8 does."))
 	}
 
 	if info.UnicodeCase() != template.UnicodeCase() && dependsOnCtype(template) {
-		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "the new database keeps the LC_CTYPE of template database \"%s\"", template.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+			"the new database keeps the LC_CTYPE of template database \"%s\"", template.Name).
 			WithDetail("The template contains tables or the type citext, whose keys and constraints can depend on LC_CTYPE.").
 			WithHint("Use template0 as the template."))
 		info.Ctype = template.Ctype
@@ -78,7 +83,8 @@ func (s *executor) proposeDatabase(info engine.DatabaseInfo, template *engine.Da
 		return err
 	}
 
-	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "database \"%s\" gets the locale C, because a node of the cluster runs an older release that does not support other locales", info.Name).
+	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+		"database \"%s\" gets the locale C, because a node of the cluster runs an older release that does not support other locales", info.Name).
 		WithHint("Upgrade all nodes, and then create the database again."))
 	info.Collate = ""
 	info.Ctype = ""

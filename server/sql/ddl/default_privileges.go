@@ -11,7 +11,9 @@ import (
 )
 
 // defaultLetters maps each kind of object to its letter in pg_default_acl.
-var defaultLetters = map[acl.Kind]byte{acl.Relation: 'r', acl.Sequence: 'S', acl.Function: 'f', acl.Type: 'T', acl.Schema: 'n'}
+var defaultLetters = map[acl.Kind]byte{
+	acl.Relation: 'r', acl.Sequence: 'S', acl.Function: 'f', acl.Type: 'T', acl.Schema: 'n',
+}
 
 // alterDefaultPrivileges executes ALTER DEFAULT PRIVILEGES.
 func (s *executor) alterDefaultPrivileges(a *parser.AlterDefaultPrivilegesStmt) (string, error) {
@@ -72,7 +74,9 @@ func (s *executor) alterDefaultPrivileges(a *parser.AlterDefaultPrivilegesStmt) 
 
 // defaultsOf changes the default privileges on objects that a role creates in the given schemas. If the list of schemas
 // is empty, the change applies to the whole database.
-func (s *executor) defaultsOf(role *engine.Role, schemas []string, g *parser.GrantStmt, want acl.Privileges, grantees []engine.OID) error {
+func (s *executor) defaultsOf(
+	role *engine.Role, schemas []string, g *parser.GrantStmt, want acl.Privileges, grantees []engine.OID,
+) error {
 	if schemas == nil {
 		s.warnUnenforcedDefaults(g, grantees)
 		return s.defaultsIn(role.OID, engine.InvalidOID, g, want, grantees)
@@ -99,16 +103,20 @@ func (s *executor) warnUnenforcedDefaults(g *parser.GrantStmt, grantees []engine
 	if !g.Revoke || g.GrantOption || !slices.Contains(grantees, acl.Public) || grantKinds[g.Object] != acl.Type {
 		return
 	}
-	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "default privileges on types are stored but have no effect in seqd").
+	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+		"default privileges on types are stored but have no effect in seqd").
 		WithHint("Every role can use new types."))
 }
 
 // defaultsIn corresponds to PostgreSQL's SetDefaultACL. An entry without a schema replaces the built-in default. An
 // entry with one adds to it. An entry that would change nothing is dropped.
-func (s *executor) defaultsIn(role, schema engine.OID, g *parser.GrantStmt, want acl.Privileges, grantees []engine.OID) error {
+func (s *executor) defaultsIn(
+	role, schema engine.OID, g *parser.GrantStmt, want acl.Privileges, grantees []engine.OID,
+) error {
 	kind := grantKinds[g.Object]
 	if kind == acl.Schema && schema != engine.InvalidOID {
-		return sqlstate.New(sqlstate.InvalidGrantOperation, "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+		return sqlstate.New(sqlstate.InvalidGrantOperation,
+			"cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 	}
 
 	start := acl.ACL{}

@@ -25,7 +25,10 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 
 	declared, err := namespace.Resolve(s.Evaluator(), &c.Type)
 	if err != nil && s.Omit(OmitType, err) == nil { // Keep the domain, because its default may call nextval.
-		declared, err = namespace.Resolve(s.Evaluator(), &parser.TypeName{Names: []string{"pg_catalog", "text"}, ArrayDims: c.Type.ArrayDims})
+		declared, err = namespace.Resolve(s.Evaluator(), &parser.TypeName{
+			Names:     []string{"pg_catalog", "text"},
+			ArrayDims: c.Type.ArrayDims,
+		})
 	}
 	if err != nil {
 		return "", sqlstate.CopyAt(err, 0) // PostgreSQL reports no position here.
@@ -34,7 +37,12 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 		return "", sqlstate.Errorf(sqlstate.DatatypeMismatch, "\"%s\" is not a valid base type for a domain", &c.Type)
 	}
 
-	t.Domain = &engine.Domain{Type: engine.OID(declared.Type), Typmod: declared.Typmod, Dims: int32(c.Type.ArrayDims), Over: engine.OID(declared.Domain)}
+	t.Domain = &engine.Domain{
+		Type:   engine.OID(declared.Type),
+		Typmod: declared.Typmod,
+		Dims:   int32(c.Type.ArrayDims),
+		Over:   engine.OID(declared.Domain),
+	}
 	if err := s.mayUseType(max(t.Domain.Over, t.Domain.Type)); err != nil {
 		return "", err
 	}
@@ -84,7 +92,8 @@ func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) e
 
 		case parser.ConstraintCheck:
 			if c.NoInherit {
-				return sqlstate.New(sqlstate.InvalidObjectDefinition, "check constraints for domains cannot be marked NO INHERIT")
+				return sqlstate.New(sqlstate.InvalidObjectDefinition,
+					"check constraints for domains cannot be marked NO INHERIT")
 			}
 			if err := s.Omit(OmitPart, s.addDomainCheck(t, c)); err != nil {
 				return err
@@ -101,11 +110,16 @@ func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) e
 // notForDomains returns the error for a constraint that a domain cannot have.
 func notForDomains(c *parser.Constraint) error {
 	if c.Kind == parser.ConstraintEnforcement {
-		return sqlstate.New(sqlstate.InvalidObjectDefinition, "specifying constraint enforceability not supported for domains").At(int(c.Pos))
+		return sqlstate.New(sqlstate.InvalidObjectDefinition,
+			"specifying constraint enforceability not supported for domains").At(int(c.Pos))
 	}
 
-	what := map[parser.ConstraintKind]string{parser.ConstraintUnique: "unique", parser.ConstraintPrimaryKey: "primary key",
-		parser.ConstraintExclude: "exclusion", parser.ConstraintForeignKey: "foreign key"}[c.Kind]
+	what := map[parser.ConstraintKind]string{
+		parser.ConstraintUnique:     "unique",
+		parser.ConstraintPrimaryKey: "primary key",
+		parser.ConstraintExclude:    "exclusion",
+		parser.ConstraintForeignKey: "foreign key",
+	}[c.Kind]
 	if what != "" {
 		return sqlstate.Errorf(sqlstate.SyntaxError, "%s constraints not possible for domains", what)
 	}
@@ -141,7 +155,8 @@ func (s *executor) addDomainCheck(t *engine.Type, c *parser.Constraint) error {
 
 	name := c.Name
 	if name != "" && has(name) {
-		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", name, t.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateObject,
+			"constraint \"%s\" for domain \"%s\" already exists", name, t.Name)
 	}
 
 	for pass := 0; name == "" || (c.Name == "" && has(name)); pass++ {
@@ -161,7 +176,13 @@ func (s *executor) addDomainCheck(t *engine.Type, c *parser.Constraint) error {
 		return err
 	}
 
-	d.Checks = append(d.Checks, engine.Constraint{OID: oid, Name: name, Kind: engine.ConstraintCheck, Check: text, NotValid: c.NotValid})
+	d.Checks = append(d.Checks, engine.Constraint{
+		OID:      oid,
+		Name:     name,
+		Kind:     engine.ConstraintCheck,
+		Check:    text,
+		NotValid: c.NotValid,
+	})
 	return nil
 }
 
@@ -229,10 +250,12 @@ func (s *executor) alterDomainConstraint(t *engine.Type, a *parser.AlterDomainSt
 	d := t.Domain
 	at := slices.IndexFunc(d.Checks, func(c engine.Constraint) bool { return c.Name == a.Old })
 	if at < 0 {
-		err := sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" of domain \"%s\" does not exist", a.Old, t.Name)
+		err := sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" of domain \"%s\" does not exist",
+			a.Old, t.Name)
 		switch {
 		case a.Kind == parser.DomainRenameConstraint:
-			err.Message = "constraint \"" + a.Old + "\" for domain " + pgtypes.Format(pgtypes.OID(t.OID)) + " does not exist"
+			err.Message = "constraint \"" + a.Old + "\" for domain " + pgtypes.Format(pgtypes.OID(t.OID)) +
+				" does not exist"
 		case a.IfExists:
 			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", err.Message))
 			return nil, nil
@@ -246,7 +269,8 @@ func (s *executor) alterDomainConstraint(t *engine.Type, a *parser.AlterDomainSt
 		d.Checks = slices.Delete(d.Checks, at, at+1)
 	case parser.DomainRenameConstraint:
 		if slices.ContainsFunc(d.Checks, func(c engine.Constraint) bool { return c.Name == a.New }) {
-			return nil, sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for domain %s already exists", a.New, pgtypes.Format(pgtypes.OID(t.OID)))
+			return nil, sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for domain %s already exists",
+				a.New, pgtypes.Format(pgtypes.OID(t.OID)))
 		}
 		d.Checks[at].Name = a.New
 	case parser.DomainValidateConstraint:
@@ -297,7 +321,8 @@ func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
 				continue
 			}
 			if engine.DefinedType(c.Domain) != c.Domain {
-				return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, table.Name, c.Name)
+				return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+					"cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, table.Name, c.Name)
 			}
 			if err := query.CheckDomain(s.Evaluator(), table, int16(i+1), only); err != nil {
 				return err

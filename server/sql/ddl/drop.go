@@ -110,7 +110,8 @@ func (s *executor) dropSchemas(d *parser.DropStmt) error {
 		schema, err := s.schemaToChange(name.Name)
 		switch {
 		case err != nil && d.IfExists && sqlstate.CodeOf(err) == sqlstate.InvalidSchemaName:
-			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "schema \"%s\" does not exist, skipping", name.Name))
+			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+				"schema \"%s\" does not exist, skipping", name.Name))
 			continue
 		case err != nil:
 			return err
@@ -119,8 +120,10 @@ func (s *executor) dropSchemas(d *parser.DropStmt) error {
 		if err := s.mustOwn(schema.Owner, "schema", schema.Name); err != nil {
 			return err
 		}
-		if schema.OID < engine.FirstNormalObjectID && schema.OID != engine.PublicNamespace && schema.OID != engine.InformationSchema {
-			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop schema %s because it is required by the database system", schema.Name)
+		if schema.OID < engine.FirstNormalObjectID && schema.OID != engine.PublicNamespace &&
+			schema.OID != engine.InformationSchema {
+			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist,
+				"cannot drop schema %s because it is required by the database system", schema.Name)
 		}
 
 		roots = append(roots, engine.Ref{Class: engine.ClassSchema, OID: schema.OID})
@@ -268,7 +271,8 @@ func (s *executor) reportDependents(roots []engine.Ref, plan []engine.Dropped, b
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s", detail))
 		return nil
 	case behavior == parser.Cascade:
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "drop cascades to %d other objects", n).WithDetail("%s", detail))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "drop cascades to %d other objects", n).
+			WithDetail("%s", detail))
 		return nil
 	}
 
@@ -342,7 +346,8 @@ func (s *executor) objectName(r engine.Ref) string {
 func (s *executor) missing(d *parser.DropStmt, name parser.RangeVar) error {
 	if r, ok := query.SystemRelation(name.Schema, name.Name); ok && d.Object == parser.ObjectSequence {
 		remove := map[byte]string{'r': "Use DROP TABLE to remove a table.", 'v': "Use DROP VIEW to remove a view."}
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a sequence", r.Name).WithHint("%s", remove[r.Kind])
+		return sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a sequence", r.Name).
+			WithHint("%s", remove[r.Kind])
 	}
 
 	err := sqlstate.Errorf(sqlstate.UndefinedTable, "%s \"%s\" does not exist", d.Object, name.Name)

@@ -172,7 +172,8 @@ func (s *executor) rejectRowType(d *parser.DropOtherStmt, typ *parser.TypeName) 
 }
 
 func requiredBySystem(object string) error {
-	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop %s because it is required by the database system", object)
+	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist,
+		"cannot drop %s because it is required by the database system", object)
 }
 
 // types resolves a list of argument types. If a type does not exist, missing is the error for it, without a position.
@@ -207,7 +208,8 @@ func (s *executor) missingCast(d *parser.DropOtherStmt, t *parser.DropTarget) (*
 		if !builtinHas("pg_language", "lanname", t.Names[0]) {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "language \"%s\" does not exist", t.Names[0])
 		}
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "transform for type %s language \"%s\" does not exist", pgtypes.Format(oids[0]), t.Names[0]), nil
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "transform for type %s language \"%s\" does not exist",
+			pgtypes.Format(oids[0]), t.Names[0]), nil
 	}
 
 	from, to := pgtypes.Format(oids[0]), pgtypes.Format(oids[1])
@@ -241,7 +243,8 @@ func (s *executor) missingRoutine(kind string, t *parser.DropTarget) (*sqlstate.
 		return sqlstate.Errorf(sqlstate.UndefinedFunction, "aggregate %s(*) does not exist", name), nil
 	}
 
-	return sqlstate.Errorf(sqlstate.UndefinedFunction, "%s %s does not exist", kind, strings.ReplaceAll(routineText(name, oids), ",", ", ")), nil
+	return sqlstate.Errorf(sqlstate.UndefinedFunction, "%s %s does not exist",
+		kind, strings.ReplaceAll(routineText(name, oids), ",", ", ")), nil
 }
 
 func routineText(name string, args []pgtypes.OID) string {
@@ -300,7 +303,8 @@ func (s *executor) missingOn(kind string, t *parser.DropTarget) (*sqlstate.Error
 		of = "relation"
 	}
 
-	return sqlstate.Errorf(sqlstate.UndefinedObject, "%s \"%s\" for %s \"%s\" does not exist", kind, t.Names[0], of, t.On.Name), nil
+	return sqlstate.Errorf(sqlstate.UndefinedObject, "%s \"%s\" for %s \"%s\" does not exist",
+		kind, t.Names[0], of, t.On.Name), nil
 }
 
 // skipping returns the notice that IF EXISTS sends for a missing object. For some kinds of objects, PostgreSQL words

@@ -34,8 +34,10 @@ func (s *executor) labelDumpedKeys(l *parser.SecLabelStmt) error {
 
 	keys, ok := engine.ParseDumpedKeys(text)
 	if !ok {
-		return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", seqlabel.MaskSecrets(text)).
-			WithHint("Only pg_dump writes labels for the provider %s. To set options, use the provider %s.", keyext.Name, labelProvider)
+		return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label",
+			seqlabel.MaskSecrets(text)).
+			WithHint("Only pg_dump writes labels for the provider %s. To set options, use the provider %s.",
+				keyext.Name, labelProvider)
 	}
 
 	return s.Changes().SetDumpedKeys(seq.OID, keys)

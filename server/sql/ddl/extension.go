@@ -83,7 +83,13 @@ func (s *executor) createExtension(c *parser.CreateExtensionStmt) (string, error
 		}
 	}
 
-	made := &engine.Extension{OID: engine.ExtensionOID(x.Name), Name: x.Name, Version: version, Schema: schema, Owner: s.CurrentRole().OID}
+	made := &engine.Extension{
+		OID:     engine.ExtensionOID(x.Name),
+		Name:    x.Name,
+		Version: version,
+		Schema:  schema,
+		Owner:   s.CurrentRole().OID,
+	}
 	if err := s.Changes().Put(made.Object()); err != nil {
 		return "", err
 	}
@@ -121,7 +127,8 @@ func checkExtensionName(name string) error {
 		return nil
 	}
 
-	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid extension name: \"%s\"", name).WithDetail("%s", detail)
+	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid extension name: \"%s\"", name).
+		WithDetail("%s", detail)
 }
 
 // extensionThere reports whether CREATE EXTENSION has nothing to do because the extension is already installed.
@@ -152,7 +159,8 @@ func (s *executor) extensionSchema(x *builtin.Extension, asked *parser.Extension
 		case x.Schema == "":
 			return schema.OID, nil
 		case x.Schema != asked.Value:
-			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "extension \"%s\" must be installed in schema \"%s\"", x.Name, x.Schema)
+			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"extension \"%s\" must be installed in schema \"%s\"", x.Name, x.Schema)
 		}
 	}
 
@@ -180,14 +188,21 @@ func (s *executor) mayCreateExtension(x *builtin.Extension) error {
 		hint = "Must have CREATE privilege on current database to create this extension."
 	}
 
-	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to create extension \"%s\"", x.Name).WithHint("%s", hint)
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to create extension \"%s\"", x.Name).
+		WithHint("%s", hint)
 }
 
 // extension returns an installed extension. Every database has plpgsql, because initdb installs it.
 func (s *executor) extension(name string) (*engine.Extension, bool) {
 	if oid, ok := builtin.ObjectByName("pg_extension", name); ok {
 		x, _ := builtin.FindExtension(name)
-		return &engine.Extension{OID: engine.OID(oid), Name: name, Version: x.Version, Schema: engine.PgCatalogNamespace, Owner: engine.BootstrapSuperuser}, true
+		return &engine.Extension{
+			OID:     engine.OID(oid),
+			Name:    name,
+			Version: x.Version,
+			Schema:  engine.PgCatalogNamespace,
+			Owner:   engine.BootstrapSuperuser,
+		}, true
 	}
 	return s.Database().Extension(name)
 }
@@ -229,7 +244,8 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 		case !s.HasSchemaPrivilege(schema, acl.Create):
 			return "", namespace.DeniedSchema(schema.Name)
 		case known != nil && !known.Relocatable:
-			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "extension \"%s\" does not support SET SCHEMA", a.Name)
+			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"extension \"%s\" does not support SET SCHEMA", a.Name)
 		}
 
 		if schema.OID != x.Schema {
@@ -257,10 +273,12 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 
 	switch {
 	case next.Version == x.Version:
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "version \"%s\" of extension \"%s\" is already installed", x.Version, x.Name))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"version \"%s\" of extension \"%s\" is already installed", x.Version, x.Name))
 		return tag, nil
 	case !slices.Contains(known.Versions, next.Version) || compareVersions(next.Version, x.Version) < 0:
-		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "extension \"%s\" has no update path from version \"%s\" to version \"%s\"",
+		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"extension \"%s\" has no update path from version \"%s\" to version \"%s\"",
 			x.Name, x.Version, next.Version)
 	}
 
@@ -273,7 +291,9 @@ func compareVersions(a, b string) int {
 		n, _ := strconv.Atoi(s)
 		return n
 	}
-	return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), func(x, y string) int { return cmp.Compare(number(x), number(y)) })
+	return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), func(x, y string) int {
+		return cmp.Compare(number(x), number(y))
+	})
 }
 
 // dropExtensions executes DROP EXTENSION.
@@ -305,7 +325,8 @@ func (s *executor) dropExtensions(d *parser.DropOtherStmt, tag string) (string, 
 			continue
 		}
 		// The class has no effect, so the index keeps working. PostgreSQL rejects the statement.
-		s.Notice(sqlstate.Warningf(sqlstate.DependentObjectsStillExist, "%s depends on %s", s.objectName(x.Ref), s.objectName(x.Because)).
+		s.Notice(sqlstate.Warningf(sqlstate.DependentObjectsStillExist, "%s depends on %s",
+			s.objectName(x.Ref), s.objectName(x.Because)).
 			WithHint("Drop the index, or a dump of this database will not load."))
 	}
 
@@ -332,14 +353,20 @@ func (s *executor) defaultsWith(extensions []engine.Ref) (list []engine.Dropped)
 			used := engine.InvalidOID
 			pgtypes.ReplaceMarks(strings.Join(d.Pieces, ""), func(oid pgtypes.OID) string {
 				m, ok := builtin.ExtensionMemberByOID(oid)
-				if ok && m.Args != "" && slices.Contains(extensions, engine.Ref{Class: engine.ClassExtension, OID: engine.ExtensionOID(m.Extension)}) {
+				if ok && m.Args != "" && slices.Contains(extensions, engine.Ref{
+					Class: engine.ClassExtension,
+					OID:   engine.ExtensionOID(m.Extension),
+				}) {
 					used = engine.OID(oid)
 				}
 				return ""
 			})
 
 			if used != engine.InvalidOID {
-				list = append(list, engine.Dropped{Ref: engine.DefaultRef(t.OID, d.OID), Because: engine.FunctionRef(used)})
+				list = append(list, engine.Dropped{
+					Ref:     engine.DefaultRef(t.OID, d.OID),
+					Because: engine.FunctionRef(used),
+				})
 			}
 		}
 	}
@@ -355,8 +382,14 @@ func (s *executor) indexesWith(extensions []engine.Ref) (list []engine.Dropped) 
 		t, _ := db.TableByOID(ix.Table)
 		for i := range ix.Columns {
 			c := query.IndexOpClass(s.Evaluator(), t, ix, &ix.Columns[i])
-			if c.Takes != 0 && slices.Contains(extensions, engine.Ref{Class: engine.ClassExtension, OID: engine.ExtensionOID(c.Extension)}) {
-				list = append(list, engine.Dropped{Ref: engine.TableRef(ix.OID, 0), Because: engine.Ref{Class: opClassClass, OID: engine.OID(c.OID)}})
+			if c.Takes != 0 && slices.Contains(extensions, engine.Ref{
+				Class: engine.ClassExtension,
+				OID:   engine.ExtensionOID(c.Extension),
+			}) {
+				list = append(list, engine.Dropped{
+					Ref:     engine.TableRef(ix.OID, 0),
+					Because: engine.Ref{Class: opClassClass, OID: engine.OID(c.OID)},
+				})
 				break
 			}
 		}

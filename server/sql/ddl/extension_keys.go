@@ -22,7 +22,8 @@ import (
 // tables are protected from then on. Like the members of any trusted extension, they belong to a superuser.
 func (s *executor) createKeyTables(schema engine.OID) error {
 	if engine.IsTemporary(schema) {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot create extension \"%s\" in a temporary schema", keyext.Name)
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"cannot create extension \"%s\" in a temporary schema", keyext.Name)
 	}
 	if err := s.Evaluator().RequireFormat(engine.KindsFormat); err != nil {
 		return err
@@ -214,10 +215,13 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 	switch {
 	case count == 0:
 	case behavior == parser.Cascade:
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "dropping extension %s discards the keys of sequences that are not dropped", keyext.Name).
-			WithDetail("If the extension is created again, the keys of these sequences start again at START: %s.", list))
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"dropping extension %s discards the keys of sequences that are not dropped", keyext.Name).
+			WithDetail("If the extension is created again, the keys of these sequences start again at START: %s.",
+				list))
 	default:
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "key offsets and suspensions are kept, and apply again when extension %s is created", keyext.Name).
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"key offsets and suspensions are kept, and apply again when extension %s is created", keyext.Name).
 			WithDetail("These sequences have no keys, but may have lost some: %s.", list).
 			WithHint("To discard them, create the extension again, and drop it with CASCADE."))
 	}
@@ -258,7 +262,8 @@ func (s *executor) restoreKeptKeys() error {
 		}
 
 		if engine.CheckKeyed(seq) != nil {
-			s.Notice(sqlstate.Warningf(sqlstate.Warning, "the key offset and the suspension of sequence \"%s\" are discarded", seq.Name).
+			s.Notice(sqlstate.Warningf(sqlstate.Warning,
+				"the key offset and the suspension of sequence \"%s\" are discarded", seq.Name).
 				WithDetail("The sequence now has the option values=%s, so it cannot have keys.", seq.Values()).
 				WithHint("If you reset that option and use keys again, first call seqd.resume_keys with a skip of at least %d.", kept.Offset))
 		} else if err := keyext.RestoreKept(s.Evaluator(), seq, kept); err != nil {
@@ -281,7 +286,9 @@ func CheckKeysKept(s Session) error {
 }
 
 // eachWithKeys calls visit for each sequence for which engine.CheckKeysKept returns an error.
-func eachWithKeys(s Session, visit func(seq *engine.Sequence, keys engine.DumpedKeys, lost *sqlstate.Error) error) error {
+func eachWithKeys(
+	s Session, visit func(seq *engine.Sequence, keys engine.DumpedKeys, lost *sqlstate.Error) error,
+) error {
 	e := s.Evaluator()
 	if err := e.CatchUp(); err != nil || s.Database() == nil {
 		return err
@@ -364,8 +371,11 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 		return err
 	}
 	if (cause.OfKeys() || cause == engine.Held) && !tx.ResumesKeys(old.OID) && engine.ConvertOffset(1, from, to) > 1 {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is suspended, and seqd.resume will count its skip with the new START and INCREMENT", old.Name).
-			WithHint("Pass a skip that also covers the values from START %d and INCREMENT %d.", from.Start, from.Increment))
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"sequence \"%s\" is suspended, and seqd.resume will count its skip with the new START and INCREMENT",
+			old.Name).
+			WithHint("Pass a skip that also covers the values from START %d and INCREMENT %d.",
+				from.Start, from.Increment))
 	}
 	if !tx.Database().HasKeysExtension() {
 		return nil
@@ -377,7 +387,8 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	}
 
 	if set.Len() > 0 && !to.Cycle && (from.Increment > 0) != (to.Increment > 0) {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "the keys of sequence \"%s\" will count in the opposite direction, and repeat their values", old.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"the keys of sequence \"%s\" will count in the opposite direction, and repeat their values", old.Name).
 			WithDetail("RESTART and setval do not move keys.").
 			WithHint("Keep the sign of INCREMENT, or use another sequence."))
 	}
@@ -390,7 +401,8 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	}
 
 	if offset := tx.ConvertKeyOffset(old.OID, from, to, set.Offset()); offset != 0 {
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" now skip %d values", old.Name, offset).
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" now skip %d values",
+			old.Name, offset).
 			WithDetail("The key offset was converted to the new START and INCREMENT.").
 			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset."))
 	}

@@ -20,7 +20,13 @@ func errDefinition(format string, args ...any) *sqlstate.Error {
 
 // createFunction executes CREATE [OR REPLACE] FUNCTION and PROCEDURE.
 func (s *executor) createFunction(c *parser.CreateFunctionStmt) (string, error) {
-	f := &engine.Function{Procedure: c.Procedure, Name: c.Names[len(c.Names)-1], Owner: s.CurrentRole().OID, Volatility: 'v', Parallel: 'u'}
+	f := &engine.Function{
+		Procedure:  c.Procedure,
+		Name:       c.Names[len(c.Names)-1],
+		Owner:      s.CurrentRole().OID,
+		Volatility: 'v',
+		Parallel:   'u',
+	}
 	tag := "CREATE " + strings.ToUpper(f.Noun())
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
@@ -58,7 +64,8 @@ func (s *executor) createFunction(c *parser.CreateFunctionStmt) (string, error) 
 // placeFunction sets the schema of a new function.
 func (s *executor) placeFunction(f *engine.Function, names []string) (persistence engine.Persistence, err error) {
 	if len(names) > 3 {
-		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(names, "."))
+		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s",
+			strings.Join(names, "."))
 	}
 
 	name, err := parser.MakeRangeVar(names)
@@ -80,7 +87,8 @@ func rejectFunctionSchema(schema engine.OID) error {
 	if schema != engine.PgCatalogNamespace {
 		return nil
 	}
-	return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support user-defined functions in schema pg_catalog").
+	return sqlstate.New(sqlstate.FeatureNotSupported,
+		"seqd does not support user-defined functions in schema pg_catalog").
 		WithHint("Create the function in another schema, and name pg_catalog after that schema in search_path, " +
 			"as in: SET search_path = public, pg_catalog")
 }
@@ -109,7 +117,8 @@ func (s *executor) setLanguage(f *engine.Function, c *parser.CreateFunctionStmt,
 	case known && !s.CurrentRole().Superuser && !s.RestoringDump():
 		return namespace.Denied("permission denied for language %s", f.Language)
 	case known:
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support functions in language %s", f.Language).
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd does not support functions in language %s", f.Language).
 			WithHint("Write the function in SQL or PL/pgSQL.")
 	default:
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "language \"%s\" does not exist", f.Language)
@@ -202,7 +211,8 @@ func (s *executor) lockSignature(f *engine.Function) error {
 // checkReplacement rejects a new definition that would break the existing calls of a function.
 func (s *executor) checkReplacement(old, f *engine.Function) error {
 	if old.Procedure != f.Procedure {
-		return sqlstate.New(sqlstate.WrongObjectType, "cannot change routine kind").WithDetail("\"%s\" is a %s.", f.Name, old.Noun())
+		return sqlstate.New(sqlstate.WrongObjectType, "cannot change routine kind").
+			WithDetail("\"%s\" is a %s.", f.Name, old.Noun())
 	}
 
 	err := replacementError(old, f)
@@ -210,7 +220,8 @@ func (s *executor) checkReplacement(old, f *engine.Function) error {
 		return nil
 	}
 
-	return err.WithHint("Use DROP %s %s first.", strings.ToUpper(old.Noun()), namespace.FunctionSignature(s.Evaluator(), old))
+	return err.WithHint("Use DROP %s %s first.",
+		strings.ToUpper(old.Noun()), namespace.FunctionSignature(s.Evaluator(), old))
 }
 
 func replacementError(old, f *engine.Function) *sqlstate.Error {
@@ -292,7 +303,8 @@ func (s *executor) checkRunnable(text string) error {
 			}
 		}
 
-		return restore.InDefinition(sqlstate.Errorf(code, "seqd cannot run function %s", namespace.FunctionSignature(s.Evaluator(), f)))
+		return restore.InDefinition(sqlstate.Errorf(code, "seqd cannot run function %s",
+			namespace.FunctionSignature(s.Evaluator(), f)))
 	}
 
 	return nil

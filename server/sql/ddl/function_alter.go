@@ -19,7 +19,9 @@ func isRoutineOf(object parser.ObjectType, procedure bool) bool {
 
 // findFunction resolves the name of a function in a statement (LookupFuncWithArgs). Unless it fails, it returns
 // either a user-defined or a built-in function.
-func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionName) (*engine.Function, *builtin.Function, error) {
+func (s *executor) findFunction(
+	object parser.ObjectType, name *parser.FunctionName,
+) (*engine.Function, *builtin.Function, error) {
 	var inputs, all []engine.OID
 	for i := range name.Params {
 		typ, err := s.declaredType(&name.Params[i].Type)
@@ -32,22 +34,28 @@ func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionN
 		}
 	}
 
-	defined, err := namespace.WithRetry(s, func() ([]*engine.Function, error) { return namespace.FunctionsByName(s.Evaluator(), name.Names) })
+	defined, err := namespace.WithRetry(s, func() ([]*engine.Function, error) {
+		return namespace.FunctionsByName(s.Evaluator(), name.Names)
+	})
 	if err != nil {
 		return nil, nil, err
 	}
 
 	// Without any modes, the list of a procedure can also include its OUT parameters.
-	withOutputs := object != parser.ObjectFunction && !slices.ContainsFunc(name.Params, func(p parser.FunctionParam) bool { return p.Mode != 0 })
-	builtins := slices.DeleteFunc(namespace.BuiltinsByName(s.Evaluator(), name.Names, defined), func(f *builtin.Function) bool {
-		return (name.HasParams && !namespace.HasArguments(f, inputs)) || (!name.HasParams && !isRoutineOf(object, false))
+	withOutputs := object != parser.ObjectFunction &&
+		!slices.ContainsFunc(name.Params, func(p parser.FunctionParam) bool { return p.Mode != 0 })
+	builtins := slices.DeleteFunc(namespace.BuiltinsByName(s.Evaluator(), name.Names,
+		defined), func(f *builtin.Function) bool {
+		return (name.HasParams && !namespace.HasArguments(f, inputs)) ||
+			(!name.HasParams && !isRoutineOf(object, false))
 	})
 
 	defined = slices.DeleteFunc(defined, func(f *engine.Function) bool {
 		if !name.HasParams {
 			return !isRoutineOf(object, f.Procedure)
 		}
-		return !slices.Equal(f.InputTypes(), inputs) && !(withOutputs && isRoutineOf(object, f.Procedure) && slices.Equal(f.Types()[1:], all))
+		return !slices.Equal(f.InputTypes(), inputs) &&
+			!(withOutputs && isRoutineOf(object, f.Procedure) && slices.Equal(f.Types()[1:], all))
 	})
 
 	written := strings.Join(name.Names, ".")
@@ -74,14 +82,17 @@ func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionN
 }
 
 // functionToChange finds and locks a user-defined function. It calls check before it waits for the lock.
-func (s *executor) functionToChange(object parser.ObjectType, name *parser.FunctionName, check func(*engine.Function) error) (*engine.Function, error) {
+func (s *executor) functionToChange(
+	object parser.ObjectType, name *parser.FunctionName, check func(*engine.Function) error,
+) (*engine.Function, error) {
 	for {
 		f, system, err := s.findFunction(object, name)
 		if err != nil {
 			return nil, err
 		}
 		if system != nil {
-			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support changing the built-in function %s",
+			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"seqd does not support changing the built-in function %s",
 				namespace.ProcedureName(s.Evaluator(), system))
 		}
 		if err := check(f); err != nil {
@@ -220,7 +231,8 @@ func (s *executor) dropFunctions(d *parser.DropFunctionStmt) (string, error) {
 		case err != nil:
 			return "", err
 		case system != nil && system.Extension != "":
-			return "", errRequired("function "+namespace.ProcedureName(s.Evaluator(), system), "extension "+system.Extension)
+			return "", errRequired("function "+namespace.ProcedureName(s.Evaluator(), system),
+				"extension "+system.Extension)
 		case system != nil:
 			return "", requiredBySystem("function " + routineText(system.Name, system.Args))
 		}
@@ -257,7 +269,8 @@ func (s *executor) skipMissingFunction(object parser.ObjectType, name *parser.Fu
 				types = append(types, p.Type.String())
 			}
 		}
-		message = string(object) + " " + strings.Join(name.Names, ".") + "(" + strings.Join(types, ",") + ") does not exist"
+		message = string(object) + " " + strings.Join(name.Names, ".") + "(" + strings.Join(types, ",") +
+			") does not exist"
 	default:
 		return false
 	}
@@ -290,7 +303,8 @@ func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []engine.Object, 
 			return nil, err
 		}
 		if schema.OID == engine.PgCatalogNamespace || schema.OID == engine.InformationSchema {
-			return nil, Unsupported("GRANT ON ALL " + strings.ToUpper(string(g.Object)) + "S IN SCHEMA " + strings.ToUpper(schema.Name))
+			return nil, Unsupported("GRANT ON ALL " + strings.ToUpper(string(g.Object)) +
+				"S IN SCHEMA " + strings.ToUpper(schema.Name))
 		}
 		if !s.HasSchemaPrivilege(schema, acl.Usage) {
 			return nil, namespace.DeniedSchema(schema.Name)

@@ -23,7 +23,8 @@ func (s *executor) setStandardBody(f *engine.Function, c *parser.CreateFunctionS
 		switch raw.Stmt.(type) {
 		case *parser.SelectStmt, *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt:
 		default:
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not yet supported in unquoted SQL function body", commandWords(raw.Text))
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"%s is not yet supported in unquoted SQL function body", commandWords(raw.Text))
 		}
 	}
 
@@ -51,8 +52,10 @@ func commandWords(text string) string {
 func (s *executor) rejectInFunction(t *engine.Table, column int16) error {
 	for _, f := range s.Database().FunctionsUsing(t.OID) {
 		if f.Standard != nil && f.Standard.Needs(engine.TableRef(t.OID, column)) {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a function or procedure").
-				WithDetail("function %s depends on column \"%s\"", namespace.FunctionSignature(s.Evaluator(), f), t.Columns[column-1].Name)
+			return sqlstate.New(sqlstate.FeatureNotSupported,
+				"cannot alter type of a column used by a function or procedure").
+				WithDetail("function %s depends on column \"%s\"",
+					namespace.FunctionSignature(s.Evaluator(), f), t.Columns[column-1].Name)
 		}
 	}
 

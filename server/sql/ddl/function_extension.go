@@ -25,7 +25,8 @@ func (s *executor) rejectExtensionDuplicate(f *engine.Function, replace bool) er
 		}
 	}
 
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support replacing function %s of extension \"%s\"", f.Name, extension).
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+		"seqd does not support replacing function %s of extension \"%s\"", f.Name, extension).
 		WithHint("Use another name or another schema.")
 }
 

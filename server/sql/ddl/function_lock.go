@@ -146,6 +146,7 @@ func usesTemporaryRelation(f *engine.Function) bool {
 }
 
 func errTemporaryDependency(kind string) error {
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support permanent objects that depend on a temporary %s", kind).
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+		"seqd does not support permanent objects that depend on a temporary %s", kind).
 		WithHint("Make both objects temporary, or both permanent.")
 }

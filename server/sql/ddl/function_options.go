@@ -65,7 +65,8 @@ func (s *executor) applyFunctionOption(f *engine.Function, o *parser.FunctionOpt
 	case "set":
 		f.Settings, err = s.functionSetting(f.Settings, o.Set)
 	case "window", "transform", "support":
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the function option %s", strings.ToUpper(o.Name))
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the function option %s",
+			strings.ToUpper(o.Name))
 	}
 
 	return err
@@ -82,7 +83,8 @@ func positiveEstimate(o *parser.FunctionOption) (float32, error) {
 // setEstimates checks the option ROWS, and sets the defaults of COST and ROWS.
 func setEstimates(f *engine.Function, options functionOptions) error {
 	if options["rows"] != nil && !f.ReturnsSet {
-		return sqlstate.New(sqlstate.InvalidParameterValue, "ROWS is not applicable when function does not return a set")
+		return sqlstate.New(sqlstate.InvalidParameterValue,
+			"ROWS is not applicable when function does not return a set")
 	}
 	if f.Cost == 0 {
 		f.Cost = f.DefaultCost()
@@ -99,13 +101,17 @@ func settingAt(list []engine.Parameter, name string) int {
 }
 
 // functionSetting returns the SET clauses of a function after one more SET or RESET. It does not modify list.
-func (s *executor) functionSetting(list []engine.Parameter, v *parser.VariableSetStmt) (_ []engine.Parameter, err error) {
+func (s *executor) functionSetting(
+	list []engine.Parameter, v *parser.VariableSetStmt,
+) (_ []engine.Parameter, err error) {
 	var value string
 	switch {
 	case v.All:
 		return nil, nil
-	case v.Modes != nil || v.Name == "TRANSACTION" || v.Name == "SESSION CHARACTERISTICS" || v.Name == "TRANSACTION SNAPSHOT":
-		return nil, sqlstate.New(sqlstate.SyntaxError, "SET TRANSACTION is not allowed in a function's SET clause").At(int(v.Pos))
+	case v.Modes != nil || v.Name == "TRANSACTION" || v.Name == "SESSION CHARACTERISTICS" ||
+		v.Name == "TRANSACTION SNAPSHOT":
+		return nil, sqlstate.New(sqlstate.SyntaxError, "SET TRANSACTION is not allowed in a function's SET clause").
+			At(int(v.Pos))
 	case v.Default:
 	case v.FromCurrent:
 		_, value, err = s.ShowSetting(v.Name)

@@ -93,7 +93,9 @@ func (s *executor) signatureType(t *parser.TypeName) (engine.OID, error) {
 }
 
 // functionParam checks the next parameter of f against the earlier ones (interpret_function_parameter_list).
-func (s *executor) functionParam(f *engine.Function, written *parser.FunctionParam) (p engine.FunctionParam, err error) {
+func (s *executor) functionParam(
+	f *engine.Function, written *parser.FunctionParam,
+) (p engine.FunctionParam, err error) {
 	p.Name = written.Name
 	p.Mode = written.Mode
 	if p.Mode == 0 {
@@ -148,7 +150,8 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 	if _, err := query.CheckDefault(p.Default, ev, "", checked, -1); err != nil {
 		e := sqlstate.From(err)
 		if _, actual, mismatch := strings.Cut(e.Message, " but default expression is of type "); mismatch {
-			return "", sqlstate.Errorf(e.Code, "argument of DEFAULT must be type %s, not type %s", s.typeName(declared), actual).
+			return "", sqlstate.Errorf(e.Code, "argument of DEFAULT must be type %s, not type %s",
+				s.typeName(declared), actual).
 				At(int(p.Default.Location()))
 		}
 		return "", err
@@ -163,8 +166,15 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 
 // Families of polymorphic types, and their range types. The order is that of PostgreSQL's messages.
 var (
-	anyTypes         = []pgtypes.OID{pgtypes.AnyElement, pgtypes.AnyArray, pgtypes.AnyNonArray, pgtypes.AnyEnum, pgtypes.AnyRange, pgtypes.AnyMultirange}
-	compatibleTypes  = []pgtypes.OID{pgtypes.AnyCompatible, pgtypes.AnyCompatibleArray, pgtypes.AnyCompatibleNonArray, pgtypes.AnyCompatibleRange, pgtypes.AnyCompatibleMultirange}
+	anyTypes = []pgtypes.OID{pgtypes.AnyElement, pgtypes.AnyArray, pgtypes.AnyNonArray,
+		pgtypes.AnyEnum, pgtypes.AnyRange, pgtypes.AnyMultirange}
+	compatibleTypes = []pgtypes.OID{
+		pgtypes.AnyCompatible,
+		pgtypes.AnyCompatibleArray,
+		pgtypes.AnyCompatibleNonArray,
+		pgtypes.AnyCompatibleRange,
+		pgtypes.AnyCompatibleMultirange,
+	}
 	anyRanges        = anyTypes[4:]
 	compatibleRanges = compatibleTypes[3:]
 )
@@ -178,7 +188,8 @@ func (s *executor) checkResultDetermined(f *engine.Function, results []engine.OI
 	inputs := f.InputTypes()
 	for _, result := range results {
 		if internal := engine.OID(pgtypes.Internal); result == internal && !slices.Contains(inputs, internal) {
-			return errDefinition("unsafe use of pseudo-type \"internal\"").WithDetail("A result of type internal requires at least one input of type internal.")
+			return errDefinition("unsafe use of pseudo-type \"internal\"").
+				WithDetail("A result of type internal requires at least one input of type internal.")
 		}
 
 		for _, family := range [][]pgtypes.OID{anyRanges, compatibleRanges, anyTypes, compatibleTypes} {
@@ -223,11 +234,13 @@ func (s *executor) checkPseudoTypes(f *engine.Function) error {
 
 	case engine.LanguagePLpgSQL:
 		if rejected(f.Result, "record", "void", "trigger", "event_trigger") {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot return type %s", s.typeName(f.Result))
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot return type %s",
+				s.typeName(f.Result))
 		}
 		for _, p := range f.Params {
 			if rejected(p.Type, "record") {
-				return sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot accept type %s", s.typeName(p.Type))
+				return sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot accept type %s",
+					s.typeName(p.Type))
 			}
 		}
 	}

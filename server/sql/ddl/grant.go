@@ -172,7 +172,8 @@ func (s *executor) grantTargets(g *parser.GrantStmt) (list []engine.Object, err 
 
 		for _, name := range g.Objects {
 			if system, ok := query.SystemRelation(name.Schema, name.Name); ok && s.isSystem(name) {
-				return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support GRANT and REVOKE on system catalogs").
+				return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+					"seqd does not support GRANT and REVOKE on system catalogs").
 					WithDetail("\"%s\" is a system catalog.", system.Name)
 			}
 
@@ -273,23 +274,52 @@ func checkGrantable(r engine.Relation, object parser.ObjectType) error {
 
 // grantObjects are the kinds of objects for which privileges are stored.
 var grantObjects = map[parser.ObjectType]bool{
-	parser.ObjectTable: true, parser.ObjectSequence: true, parser.ObjectSchema: true, parser.ObjectDatabase: true,
-	parser.ObjectOfType: true, parser.ObjectDomain: true, parser.ObjectFunction: true, parser.ObjectProcedure: true, parser.ObjectRoutine: true,
+	parser.ObjectTable:     true,
+	parser.ObjectSequence:  true,
+	parser.ObjectSchema:    true,
+	parser.ObjectDatabase:  true,
+	parser.ObjectOfType:    true,
+	parser.ObjectDomain:    true,
+	parser.ObjectFunction:  true,
+	parser.ObjectProcedure: true,
+	parser.ObjectRoutine:   true,
 }
 
 var grantKinds = map[parser.ObjectType]acl.Kind{
-	parser.ObjectTable: acl.Relation, parser.ObjectSequence: acl.Sequence, parser.ObjectSchema: acl.Schema, parser.ObjectDatabase: acl.Database,
-	parser.ObjectFunction: acl.Function, parser.ObjectProcedure: acl.Function, parser.ObjectRoutine: acl.Function,
-	parser.ObjectOfType: acl.Type, parser.ObjectDomain: acl.Type, parser.ObjectLanguage: acl.Language, parser.ObjectTablespace: acl.Space,
-	parser.ObjectServer: acl.Server, parser.ObjectWrapper: acl.Wrapper, parser.ObjectLarge: acl.Large, parser.ObjectParameter: acl.Param,
+	parser.ObjectTable:      acl.Relation,
+	parser.ObjectSequence:   acl.Sequence,
+	parser.ObjectSchema:     acl.Schema,
+	parser.ObjectDatabase:   acl.Database,
+	parser.ObjectFunction:   acl.Function,
+	parser.ObjectProcedure:  acl.Function,
+	parser.ObjectRoutine:    acl.Function,
+	parser.ObjectOfType:     acl.Type,
+	parser.ObjectDomain:     acl.Type,
+	parser.ObjectLanguage:   acl.Language,
+	parser.ObjectTablespace: acl.Space,
+	parser.ObjectServer:     acl.Server,
+	parser.ObjectWrapper:    acl.Wrapper,
+	parser.ObjectLarge:      acl.Large,
+	parser.ObjectParameter:  acl.Param,
 }
 
 // privilegeWords are the names of kinds of objects in messages about privileges.
 var privilegeWords = map[parser.ObjectType]string{
-	parser.ObjectTable: "relation", parser.ObjectSequence: "sequence", parser.ObjectSchema: "schema", parser.ObjectDatabase: "database",
-	parser.ObjectFunction: "function", parser.ObjectProcedure: "procedure", parser.ObjectRoutine: "routine", parser.ObjectOfType: "type",
-	parser.ObjectDomain: "domain", parser.ObjectLanguage: "language", parser.ObjectTablespace: "tablespace", parser.ObjectServer: "foreign server",
-	parser.ObjectWrapper: "foreign-data wrapper", parser.ObjectLarge: "large object", parser.ObjectParameter: "parameter",
+	parser.ObjectTable:      "relation",
+	parser.ObjectSequence:   "sequence",
+	parser.ObjectSchema:     "schema",
+	parser.ObjectDatabase:   "database",
+	parser.ObjectFunction:   "function",
+	parser.ObjectProcedure:  "procedure",
+	parser.ObjectRoutine:    "routine",
+	parser.ObjectOfType:     "type",
+	parser.ObjectDomain:     "domain",
+	parser.ObjectLanguage:   "language",
+	parser.ObjectTablespace: "tablespace",
+	parser.ObjectServer:     "foreign server",
+	parser.ObjectWrapper:    "foreign-data wrapper",
+	parser.ObjectLarge:      "large object",
+	parser.ObjectParameter:  "parameter",
 }
 
 // wantedPrivileges are the privileges that a GRANT or REVOKE names.
@@ -338,7 +368,8 @@ func grantedPrivileges(g *parser.GrantStmt) (w wantedPrivileges, err error) {
 			return w, sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized privilege type \"%s\"", p.Name)
 		}
 		if one&may == 0 {
-			return w, sqlstate.Errorf(sqlstate.InvalidGrantOperation, "invalid privilege type %s for %s", one.Name(), privilegeWords[g.Object])
+			return w, sqlstate.Errorf(sqlstate.InvalidGrantOperation, "invalid privilege type %s for %s",
+				one.Name(), privilegeWords[g.Object])
 		}
 
 		w.set |= one
@@ -358,7 +389,9 @@ func (s *executor) grantOn(t grantTarget, g *parser.GrantStmt, wanted wantedPriv
 
 // grantOnMany changes the privileges on many objects in one step, since there may be a million
 // sequences.
-func (s *executor) grantOnMany(targets []engine.Object, g *parser.GrantStmt, wanted wantedPrivileges, grantees []engine.OID) error {
+func (s *executor) grantOnMany(
+	targets []engine.Object, g *parser.GrantStmt, wanted wantedPrivileges, grantees []engine.OID,
+) error {
 	var list []engine.Object
 	authority := s.Authority()
 	for _, o := range targets {
@@ -381,9 +414,12 @@ func (s *executor) grantOnMany(targets []engine.Object, g *parser.GrantStmt, wan
 // granted returns an object with its new privileges, or nil if they are unchanged (see PostgreSQL's
 // ExecGrant_Relation). Among the roles that the session can act as, the grantor is the role with the most grant
 // options. If the grantor lacks some of the required grant options, granted sends a warning.
-func (s *executor) granted(t grantTarget, g *parser.GrantStmt, wanted wantedPrivileges, grantees []engine.OID, authority engine.Access) (engine.Object, error) {
+func (s *executor) granted(
+	t grantTarget, g *parser.GrantStmt, wanted wantedPrivileges, grantees []engine.OID, authority engine.Access,
+) (engine.Object, error) {
 	if t.kind == acl.Sequence && wanted.set&^acl.All(acl.Sequence) != 0 {
-		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantOperation, "sequence \"%s\" only supports USAGE, SELECT, and UPDATE privileges", t.name))
+		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantOperation,
+			"sequence \"%s\" only supports USAGE, SELECT, and UPDATE privileges", t.name))
 	}
 	if t.kind == acl.Relation && wanted.set&^acl.Valid(acl.Relation) != 0 {
 		return nil, sqlstate.New(sqlstate.InvalidGrantOperation, "invalid privilege type USAGE for table")
@@ -394,7 +430,14 @@ func (s *executor) granted(t grantTarget, g *parser.GrantStmt, wanted wantedPriv
 		return nil, nil
 	}
 
-	do := acl.Grant{Grantees: grantees, Privileges: want, All: wanted.all, Revoke: g.Revoke, Option: g.GrantOption, Cascade: bool(g.Behavior)}
+	do := acl.Grant{
+		Grantees:   grantees,
+		Privileges: want,
+		All:        wanted.all,
+		Revoke:     g.Revoke,
+		Option:     g.GrantOption,
+		Cascade:    bool(g.Behavior),
+	}
 	next, outcome, err := t.list.Execute(authority, t.kind, t.owner, s.CurrentRole().OID, do)
 	switch {
 	case err != nil:

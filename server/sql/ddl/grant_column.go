@@ -48,7 +48,9 @@ func grantColumns(table *engine.Table) []grantColumn {
 
 // grantOnColumns changes the privileges on the columns that a GRANT or REVOKE names. A REVOKE on a
 // whole relation also revokes the same privileges on each of its columns.
-func (s *executor) grantOnColumns(t grantTarget, g *parser.GrantStmt, want wantedPrivileges, grantees []engine.OID) error {
+func (s *executor) grantOnColumns(
+	t grantTarget, g *parser.GrantStmt, want wantedPrivileges, grantees []engine.OID,
+) error {
 	table, _ := s.Database().TableByOID(t.oid) // This version includes the new privileges on the whole table.
 	columns := grantColumns(table)
 	if g.Revoke {
@@ -99,14 +101,16 @@ func (s *executor) namedColumns(t grantTarget, columns []grantColumn, p parser.P
 	}
 
 	if t.kind == acl.Sequence && privileges&^acl.Select != 0 {
-		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantOperation, "sequence \"%s\" only supports SELECT column privileges", t.name))
+		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantOperation,
+			"sequence \"%s\" only supports SELECT column privileges", t.name))
 		privileges &= acl.Select
 	}
 
 	for _, name := range p.Columns {
 		i := slices.IndexFunc(columns, func(c grantColumn) bool { return c.name == name })
 		if i < 0 {
-			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, t.name)
+			return sqlstate.Errorf(sqlstate.UndefinedColumn,
+				"column \"%s\" of relation \"%s\" does not exist", name, t.name)
 		}
 		columns[i].privileges |= privileges
 	}
@@ -115,13 +119,21 @@ func (s *executor) namedColumns(t grantTarget, columns []grantColumn, p parser.P
 }
 
 // grantOnColumn returns the new privileges on one column (PostgreSQL's ExecGrant_Attribute).
-func (s *executor) grantOnColumn(t grantTarget, table *engine.Table, c grantColumn, g *parser.GrantStmt, grantees []engine.OID) (acl.ACL, error) {
+func (s *executor) grantOnColumn(
+	t grantTarget, table *engine.Table, c grantColumn, g *parser.GrantStmt, grantees []engine.OID,
+) (acl.ACL, error) {
 	var list acl.ACL
 	if c.at >= 0 {
 		list = table.Columns[c.at].ACL
 	}
 
-	do := acl.Grant{Grantees: grantees, Privileges: c.privileges, Revoke: g.Revoke, Option: g.GrantOption, Cascade: bool(g.Behavior)}
+	do := acl.Grant{
+		Grantees:   grantees,
+		Privileges: c.privileges,
+		Revoke:     g.Revoke,
+		Option:     g.GrantOption,
+		Cascade:    bool(g.Behavior),
+	}
 	next, outcome, err := list.ExecuteOnColumn(s.Authority(), t.kind, t.list, t.owner, s.CurrentRole().OID, do)
 	if err != nil {
 		return nil, err

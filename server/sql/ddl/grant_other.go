@@ -34,7 +34,10 @@ func (s *executor) missingOther(kind parser.ObjectType, name parser.RangeVar) er
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "%s \"%s\" does not exist", what, name.Name)
 	}
 
-	catalogs := map[parser.ObjectType]string{parser.ObjectLanguage: "pg_language", parser.ObjectTablespace: "pg_tablespace"}
+	catalogs := map[parser.ObjectType]string{
+		parser.ObjectLanguage:   "pg_language",
+		parser.ObjectTablespace: "pg_tablespace",
+	}
 	switch kind {
 	case parser.ObjectLanguage, parser.ObjectTablespace:
 		if !query.Recorded(catalogs[kind], name.Name) {

@@ -15,7 +15,8 @@ const ownPrivilegesHint = "Each function checks the privileges on its sequence o
 	"Grant or revoke privileges on the sequences instead."
 
 func errGrantOnOwn() error {
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support GRANT and REVOKE on the built-in schema \"%s\" or its contents", builtin.OwnSchema).
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+		"seqd does not support GRANT and REVOKE on the built-in schema \"%s\" or its contents", builtin.OwnSchema).
 		WithHint(ownPrivilegesHint)
 }
 
@@ -34,8 +35,10 @@ func (s *executor) checkGrantOnOwn(g *parser.GrantStmt) error {
 		case !slices.ContainsFunc(g.Objects, func(name parser.RangeVar) bool { return name.Name == builtin.OwnSchema }):
 		case !shadowed:
 			return errGrantOnOwn()
-		case g.Revoke && (g.Object == parser.ObjectSchema || g.Object == parser.ObjectFunction || g.Object == parser.ObjectRoutine):
-			s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "REVOKE has no effect on the built-in functions of schema \"%s\"", builtin.OwnSchema).
+		case g.Revoke &&
+			(g.Object == parser.ObjectSchema || g.Object == parser.ObjectFunction || g.Object == parser.ObjectRoutine):
+			s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+				"REVOKE has no effect on the built-in functions of schema \"%s\"", builtin.OwnSchema).
 				WithHint(ownPrivilegesHint))
 		}
 

@@ -26,7 +26,12 @@ func (s *executor) addSequence(n engine.NewSequence) error {
 		return s.Changes().CreateSequence(n)
 	}
 
-	offset := s.chooseOffset(&engine.Sequence{OID: n.OID, Schema: n.Schema, Name: n.Name, Params: n.Definition.Params}, pool)
+	offset := s.chooseOffset(&engine.Sequence{
+		OID:    n.OID,
+		Schema: n.Schema,
+		Name:   n.Name,
+		Params: n.Definition.Params,
+	}, pool)
 	n.Definition.State.LastValue += int64(offset)
 	if err := s.Changes().CreateSequence(n); err != nil {
 		return err
@@ -60,7 +65,8 @@ func (s *executor) chooseOffset(seq *engine.Sequence, pool idrange.Pool) idrange
 
 	offset, free := pool.Choose(name, seq.Params.Increment, used)
 	if !free {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" shares its range of IDs with another sequence", seq.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"sequence \"%s\" shares its range of IDs with another sequence", seq.Name).
 			WithDetail("The database has more sequences of this size than --ids has ranges."))
 	}
 
@@ -68,7 +74,9 @@ func (s *executor) chooseOffset(seq *engine.Sequence, pool idrange.Pool) idrange
 }
 
 // resolveAlter applies the options of ALTER SEQUENCE to a locked sequence, and adapts its offset to the result.
-func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, options []engine.Option) (engine.Definition, error) {
+func (s *executor) resolveAlter(
+	seq *engine.Sequence, pos engine.Position, options []engine.Option,
+) (engine.Definition, error) {
 	actual, old := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID)
 	if old == 0 {
 		return engine.AlterOptions(actual, options)
@@ -103,7 +111,9 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	}
 
 	switch {
-	case slices.ContainsFunc(options, func(o engine.Option) bool { return o.Kind == engine.OptionRestart && o.Value == "" }):
+	case slices.ContainsFunc(options, func(o engine.Option) bool {
+		return o.Kind == engine.OptionRestart && o.Value == ""
+	}):
 		d.State.LastValue += int64(offset)
 	case inRange && !d.Restarted:
 		d.State.LastValue = pos.State.LastValue
@@ -130,7 +140,8 @@ func (s *executor) move(seq *engine.Sequence, d *engine.Definition, old, offset 
 	d.Restarted = true
 	if backward {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" now returns lower IDs than before", seq.Name).
-			WithDetail("The range that --ids had chosen no longer fits. The sequence has moved to %d, and existing rows keep their IDs.", d.State.LastValue))
+			WithDetail("The range that --ids had chosen no longer fits. The sequence has moved to %d, and existing rows keep their IDs.",
+				d.State.LastValue))
 	}
 }
 
@@ -142,7 +153,8 @@ func (s *executor) moveToPool(seq *engine.Sequence, pool idrange.Pool) (*engine.
 		return nil, pos, err
 	}
 
-	d, old, offset := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID), s.chooseOffset(seq, pool)
+	d, old, offset := engine.Definition{Params: seq.Params, State: pos.State},
+		s.offsetOf(seq.OID), s.chooseOffset(seq, pool)
 	if old.Covers(d.State.LastValue) {
 		s.move(seq, &d, old, offset)
 	}
@@ -177,7 +189,8 @@ func (s *executor) fitRange(oid engine.OID) error {
 		return nil
 	}
 	if pool != s.IDs().PoolFor(seq.Params, math.MaxInt64) {
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s limits the IDs that --ids gives to sequence \"%s\"", narrowest.what, seq.Name))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"%s limits the IDs that --ids gives to sequence \"%s\"", narrowest.what, seq.Name))
 	}
 
 	_, _, err := s.moveToPool(seq, pool)
@@ -230,7 +243,10 @@ func (s *executor) fitEach(sequences []engine.OID) error {
 // isIndexedUniquely reports whether one of the columns is part of a unique index, so that a foreign key can reference it.
 func isIndexedUniquely(db *engine.Database, t *engine.Table, columns []int16) (found bool) {
 	db.IndexesOf(t.OID, func(i *engine.Index) bool {
-		found = i.Unique && slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return slices.Contains(columns, c.Number) })
+		found = i.Unique &&
+			slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool {
+				return slices.Contains(columns, c.Number)
+			})
 		return !found
 	})
 	return found
@@ -270,7 +286,8 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 	for _, t := range s.tablesUsing(seq) {
 		for i := range t.Columns {
 			switch c := &t.Columns[i]; {
-			case !c.Dropped && c.Default != nil && slices.Contains(c.Default.Sequences, seq.OID) && s.defaultSequence(c) != seq.OID:
+			case !c.Dropped && c.Default != nil && slices.Contains(c.Default.Sequences, seq.OID) &&
+				s.defaultSequence(c) != seq.OID:
 				note(0, column, c.Name, t.Name)
 			case s.fillsColumn(seq, t, i):
 				places = append(places, place{t, int16(i + 1)})

@@ -36,7 +36,8 @@ func (s *executor) methodFits(t *engine.Table, i *engine.Index) error {
 		{len(i.Columns) > 1, can.several, "multicolumn indexes"},
 	} {
 		if x.asked && !x.can {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "access method \"%s\" does not support %s", i.Method, x.what)
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "access method \"%s\" does not support %s",
+				i.Method, x.what)
 		}
 	}
 
@@ -51,10 +52,12 @@ func (s *executor) methodFits(t *engine.Table, i *engine.Index) error {
 			return err
 		}
 		if c.Desc && !can.order {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "access method \"%s\" does not support ASC/DESC options", i.Method)
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"access method \"%s\" does not support ASC/DESC options", i.Method)
 		}
 		if c.NullsFirst && !can.order {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "access method \"%s\" does not support NULLS FIRST/LAST options", i.Method)
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"access method \"%s\" does not support NULLS FIRST/LAST options", i.Method)
 		}
 	}
 
@@ -72,10 +75,12 @@ func (s *executor) checkEquality(t *engine.Table, i *engine.Index, c *engine.Ind
 	switch typ, class := query.IndexKey(s.Evaluator(), t, c).Type, query.IndexOpClass(s.Evaluator(), t, i, c); {
 	case class.IsFor(typ):
 	case pgtypes.IsCitext(typ):
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support operator class %s for type citext in a unique index", class.Name).
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd does not support operator class %s for type citext in a unique index", class.Name).
 			WithHint("Create the index on the value cast to text.")
 	case class.Takes == pgtypes.BPChar:
-		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "operator class %s does not ignore trailing spaces for type %s", class.Name, pgtypes.Format(typ)).
+		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
+			"operator class %s does not ignore trailing spaces for type %s", class.Name, pgtypes.Format(typ)).
 			WithHint("Create the index on the value cast to bpchar."))
 	}
 
@@ -111,7 +116,8 @@ func (s *executor) hasOpClass(t *engine.Table, method string, c *engine.IndexCol
 	// With btree_gin or btree_gist, seqd accepts every type that has an order.
 	_, installed := s.extension("btree_" + method)
 	if _, ordered := query.HasOpClass("btree", typ); installed && ordered {
-		s.Notice(sqlstate.Warningf(sqlstate.UndefinedObject, format, pgtypes.Format(shown), method).WithHint("PostgreSQL rejects this index."))
+		s.Notice(sqlstate.Warningf(sqlstate.UndefinedObject, format, pgtypes.Format(shown), method).
+			WithHint("PostgreSQL rejects this index."))
 		return nil
 	}
 
@@ -124,7 +130,8 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 	class, isDefault, err := namespace.ResolveOpClass(s.Evaluator(), e.OpClass, method, typ)
 	// Earlier releases kept the class when a column's type changed. Skipping the index would lose its uniqueness.
 	if err != nil && err.Code == sqlstate.DatatypeMismatch && s.RestoringDump() {
-		s.Notice(sqlstate.Warningf(err.Code, "%s", err.Message).WithDetail("The index uses the default operator class."))
+		s.Notice(sqlstate.Warningf(err.Code, "%s", err.Message).
+			WithDetail("The index uses the default operator class."))
 		return "", nil
 	}
 	if err != nil {
@@ -133,10 +140,12 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 
 	var options []string
 	for _, o := range e.OpClassOptions {
-		known := slices.Contains([]string{"siglen", "n_distinct_per_range", "false_positive_rate", "values_per_range"}, o.Name)
+		known := slices.Contains([]string{"siglen", "n_distinct_per_range", "false_positive_rate", "values_per_range"},
+			o.Name)
 		// Only GiST and BRIN have classes with options.
 		if _, err := strconv.ParseFloat(o.Value, 64); err != nil || !known || (method != "gist" && method != "brin") {
-			s.Notice(sqlstate.Warningf(sqlstate.InvalidParameterValue, "ignoring invalid operator class parameter \"%s\"", o.Name))
+			s.Notice(sqlstate.Warningf(sqlstate.InvalidParameterValue,
+				"ignoring invalid operator class parameter \"%s\"", o.Name))
 			continue
 		}
 		options = append(options, o.Name+"='"+o.Value+"'")
@@ -185,7 +194,8 @@ func (s *executor) refitIndexes(before, t *engine.Table) error {
 // refitKey removes the operator class and the collation of an index key if they do not fit its new type.
 func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexColumn, typ pgtypes.OID) {
 	if c.Collation != "" && syscat.TypeCollation(typ) == 0 {
-		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(typ)).
+		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
+			pgtypes.Format(typ)).
 			WithDetail("The collation was removed from index \"%s\".", i.Name))
 		c.Collation = ""
 	}
@@ -193,7 +203,8 @@ func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexCol
 	class := syscat.OpClassOf(i, c, typ)
 	fits := class.IsFor(typ) || (builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ))) // See checkEquality.
 	if c.OpClass != "" && class.OID != 0 && !fits {
-		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "operator class \"%s\" does not accept data type %s", class.Name, pgtypes.Format(typ)).
+		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "operator class \"%s\" does not accept data type %s",
+			class.Name, pgtypes.Format(typ)).
 			WithDetail("Index \"%s\" now uses the default operator class.", i.Name))
 		c.OpClass = ""
 	}

@@ -63,7 +63,10 @@ func numbered(label string, pass int) string {
 
 // rejectSystemSchema rejects creating a relation in a system schema (PostgreSQL's heap_create).
 func rejectSystemSchema(schema engine.OID, name string) error {
-	system := map[engine.OID]string{engine.PgCatalogNamespace: "pg_catalog", engine.PgToastNamespace: "pg_toast"}[schema]
+	system := map[engine.OID]string{
+		engine.PgCatalogNamespace: "pg_catalog",
+		engine.PgToastNamespace:   "pg_toast",
+	}[schema]
 	if system == "" {
 		return nil
 	}

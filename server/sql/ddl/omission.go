@@ -34,7 +34,9 @@ const (
 
 // checkDefault checks the default of a column or a domain, and reports whether it is NULL. While a dump is being
 // restored, it replaces a default that seqd cannot evaluate. It returns the expression to use, and updates text.
-func (s *executor) checkDefault(x parser.Expr, text *string, name string, typ pgtypes.OID, typmod int32) (parser.Expr, bool, error) {
+func (s *executor) checkDefault(
+	x parser.Expr, text *string, name string, typ pgtypes.OID, typmod int32,
+) (parser.Expr, bool, error) {
 	ev := s.Evaluator()
 	null, err := query.CheckDefault(x, ev, name, typ, typmod)
 	if err == nil || !s.RestoringDump() {

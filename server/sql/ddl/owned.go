@@ -25,7 +25,8 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 		name.Catalog = names[0]
 		name.Schema = names[1]
 	case last > 3:
-		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.SyntaxError, "improper relation name (too many dotted names): %s", strings.Join(names[:last], "."))
+		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.SyntaxError,
+			"improper relation name (too many dotted names): %s", strings.Join(names[:last], "."))
 	}
 
 	found, err := s.FindRelation(name, false)
@@ -36,28 +37,33 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 		return engine.OwnedBy{}, ownedBySystem(r.Name, r.Kind, owner)
 	}
 	if found == nil {
-		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
+		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist",
+			name.Qualified())
 	}
 
 	t, ok := found.(*engine.Table)
 	if !ok {
 		_, shown := found.Where()
 		plural := map[engine.RelationKind]string{engine.KindSequence: "sequences", engine.KindIndex: "indexes"}
-		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.WrongObjectType, "sequence cannot be owned by relation \"%s\"", shown).
+		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.WrongObjectType,
+			"sequence cannot be owned by relation \"%s\"", shown).
 			WithDetail("This operation is not supported for %s.", plural[found.Kind()])
 	}
 
 	switch {
 	case t.Owner != owner:
-		return engine.OwnedBy{}, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
+		return engine.OwnedBy{}, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+			"sequence must have same owner as table it is linked to")
 	case t.Schema != schema:
-		return engine.OwnedBy{}, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must be in same schema as table it is linked to")
+		return engine.OwnedBy{}, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+			"sequence must be in same schema as table it is linked to")
 	}
 
 	_, number := t.Column(names[last])
 	switch {
 	case number == 0 && isSystemColumn(names[last]):
-		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support sequences owned by system column \"%s\"", names[last]).
+		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd does not support sequences owned by system column \"%s\"", names[last]).
 			WithHint("Specify a user-defined column.")
 	case number == 0:
 		return engine.OwnedBy{}, errNoColumn(names[last], t)
@@ -74,10 +80,12 @@ func ownedBySystem(name string, kind byte, owner engine.OID) error {
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "sequence cannot be owned by relation \"%s\"", name).
 			WithDetail("This operation is not supported for %s.", plural[kind])
 	case owner != engine.BootstrapSuperuser:
-		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
+		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+			"sequence must have same owner as table it is linked to")
 	}
 
-	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must be in same schema as table it is linked to")
+	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+		"sequence must be in same schema as table it is linked to")
 }
 
 func errNoColumn(column string, t *engine.Table) error {
@@ -98,7 +106,8 @@ func (s *executor) moveRelation(found engine.Relation, schema *engine.Schema) er
 		return err
 	}
 	if other, taken := s.Database().Relation(schema.OID, name); taken && other.Key() != found.Key() {
-		return sqlstate.Errorf(sqlstate.DuplicateTable, "relation \"%s\" already exists in schema \"%s\"", name, schema.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateTable, "relation \"%s\" already exists in schema \"%s\"",
+			name, schema.Name)
 	}
 	if old == schema.OID {
 		return nil

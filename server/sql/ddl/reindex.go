@@ -99,7 +99,9 @@ func (s *executor) rebuild(statement string, r engine.Relation) error {
 		}
 
 		list := func() []*engine.Index {
-			return slices.DeleteFunc(s.functionIndexes(t), func(i *engine.Index) bool { return isIndex && i.OID != only.OID })
+			return slices.DeleteFunc(s.functionIndexes(t), func(i *engine.Index) bool {
+				return isIndex && i.OID != only.OID
+			})
 		}
 		if len(list()) == 0 {
 			return nil
@@ -205,7 +207,8 @@ func (s *executor) cluster(c *parser.ClusterStmt) (string, error) {
 	const tag = "CLUSTER"
 	for _, o := range c.Options {
 		if o.Name != "verbose" {
-			return "", sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized CLUSTER option \"%s\"", o.Name).At(int(o.Pos))
+			return "", sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized CLUSTER option \"%s\"", o.Name).
+				At(int(o.Pos))
 		}
 	}
 
@@ -232,7 +235,8 @@ func (s *executor) cluster(c *parser.ClusterStmt) (string, error) {
 	r, _ := s.Database().Relation(t.Schema, c.Index)
 	switch i, ok := r.(*engine.Index); {
 	case r == nil:
-		return "", sqlstate.Errorf(sqlstate.UndefinedObject, "index \"%s\" for table \"%s\" does not exist", c.Index, t.Name)
+		return "", sqlstate.Errorf(sqlstate.UndefinedObject, "index \"%s\" for table \"%s\" does not exist",
+			c.Index, t.Name)
 	case !ok || i.Table != t.OID:
 		return "", sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not an index for table \"%s\"", c.Index, t.Name)
 	case i.Method != "btree" && i.Method != "gist":
@@ -279,7 +283,8 @@ func (s *executor) load(l *parser.LoadStmt) (string, error) {
 
 	name := strings.TrimSuffix(strings.TrimPrefix(l.File, "$libdir/"), ".so")
 	if _, ok := builtin.FindExtension(name); !ok && name != "auto_explain" {
-		return "", sqlstate.Errorf(sqlstate.UndefinedFile, "could not access file \"%s\": No such file or directory", l.File)
+		return "", sqlstate.Errorf(sqlstate.UndefinedFile,
+			"could not access file \"%s\": No such file or directory", l.File)
 	}
 
 	return "LOAD", nil

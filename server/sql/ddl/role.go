@@ -55,7 +55,8 @@ func (s *executor) applyOptions(r *engine.Role, options map[string]*parser.RoleO
 		switch {
 		case o.Null:
 		case isEmptyPassword(o.Value):
-			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "empty string is not a valid password, clearing password"))
+			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+				"empty string is not a valid password, clearing password"))
 		case md5Shape.MatchString(o.Value):
 			return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support MD5-encrypted passwords").
 				WithHint("Specify the plain-text password or a SCRAM-SHA-256 verifier.")
@@ -293,7 +294,8 @@ func (s *executor) dropRole(d *parser.DropRoleStmt) (string, error) {
 		r, err := s.role(spec)
 		if err != nil {
 			if d.IfExists && sqlstate.CodeOf(err) == sqlstate.UndefinedObject {
-				s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "role \"%s\" does not exist, skipping", spec.Name))
+				s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+					"role \"%s\" does not exist, skipping", spec.Name))
 				continue
 			}
 			return "", err
@@ -325,7 +327,8 @@ func (s *executor) mayDrop(r, me *engine.Role) error {
 
 	if detail := s.rolesObjects(r); len(detail) > 0 {
 		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist,
-			"role \"%s\" cannot be dropped because some objects depend on it", r.Name).WithDetail("%s", strings.Join(detail, "\n"))
+			"role \"%s\" cannot be dropped because some objects depend on it", r.Name).
+			WithDetail("%s", strings.Join(detail, "\n"))
 	}
 
 	return nil

@@ -75,7 +75,8 @@ func (s *executor) grantRole(g *parser.GrantRoleStmt) (string, error) {
 
 	for _, granted := range g.Granted {
 		if granted.Name == "" || granted.Columns != nil {
-			return "", sqlstate.New(sqlstate.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
+			return "", sqlstate.New(sqlstate.InvalidGrantOperation,
+				"column names cannot be included in GRANT/REVOKE ROLE")
 		}
 
 		role, err := s.roleInGrant(parser.RoleSpec{Name: granted.Name})
@@ -99,7 +100,12 @@ func (s *executor) grantRole(g *parser.GrantRoleStmt) (string, error) {
 }
 
 // laterRoles lists the predefined roles that PostgreSQL 16 to 18 added.
-var laterRoles = []string{engine.PgMaintain, "pg_create_subscription", "pg_use_reserved_connections", "pg_signal_autovacuum_worker"}
+var laterRoles = []string{
+	engine.PgMaintain,
+	"pg_create_subscription",
+	"pg_use_reserved_connections",
+	"pg_signal_autovacuum_worker",
+}
 
 // roleInGrant finds a role that a grant names. It creates one of the laterRoles on first use, so that the catalog
 // has only the roles of PostgreSQL 15 until then.
@@ -162,7 +168,8 @@ func (s *executor) addMember(role, member *engine.Role, options memberOptions, g
 
 	changed := options.apply(*old)
 	if *changed == *old {
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"", member.Name, role.Name))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"",
+			member.Name, role.Name))
 		return nil
 	}
 
@@ -189,7 +196,8 @@ func (s *executor) dropMember(role, member *engine.Role, options memberOptions) 
 
 	old, is := s.Catalog().Membership(role.OID, member.OID)
 	if !is {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "role \"%s\" is not a member of role \"%s\"", member.Name, role.Name))
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "role \"%s\" is not a member of role \"%s\"",
+			member.Name, role.Name))
 		return nil
 	}
 	if len(options) == 0 {

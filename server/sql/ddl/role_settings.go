@@ -104,8 +104,10 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 	var value string
 	var err error
 	switch {
-	case v.Modes != nil || v.Name == "TRANSACTION" || v.Name == "SESSION CHARACTERISTICS" || v.Name == "TRANSACTION SNAPSHOT":
-		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support SET TRANSACTION in role or database settings").
+	case v.Modes != nil || v.Name == "TRANSACTION" || v.Name == "SESSION CHARACTERISTICS" ||
+		v.Name == "TRANSACTION SNAPSHOT":
+		return sqlstate.New(sqlstate.FeatureNotSupported,
+			"seqd does not support SET TRANSACTION in role or database settings").
 			WithHint("Set default_transaction_isolation, default_transaction_read_only or default_transaction_deferrable instead.")
 	case v.Default:
 	case v.FromCurrent:
@@ -123,7 +125,8 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 		return err
 	}
 	if !v.Default && s.IsMisspelledSetting(name) {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "seqd has no setting \"%s\"; the value is stored but has no effect", name).
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"seqd has no setting \"%s\"; the value is stored but has no effect", name).
 			WithHint("pg_settings lists the available settings."))
 	}
 

@@ -25,7 +25,8 @@ func (s *executor) securityLabel(l *parser.SecLabelStmt) (string, error) {
 		return tag, s.labelDumpedKeys(l)
 	}
 	if l.Provider != "" && l.Provider != labelProvider {
-		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "security label provider \"%s\" is not loaded", l.Provider)
+		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"security label provider \"%s\" is not loaded", l.Provider)
 	}
 
 	seq, err := s.existing(l.Name, false)

@@ -31,7 +31,8 @@ func (l *sequenceLabel) parseParameters(list []parser.SeqParameter) error {
 		option, known := seqlabel.Lookup(p.Name)
 		switch {
 		case !known:
-			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized parameter \"%s\"", seqlabel.MaskSecrets(p.Name)).
+			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized parameter \"%s\"",
+				seqlabel.MaskSecrets(p.Name)).
 				WithHint("%s", seqlabel.Hint())
 		case l.names(p.Name):
 			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "parameter \"%s\" specified more than once", p.Name)
@@ -83,7 +84,8 @@ func parseLabel(text *string) (sequenceLabel, error) {
 
 		if err := l.set(option, value); err != nil {
 			if name == "order" || name == "audit" { // Earlier releases report these options with 42602 (invalid_name).
-				err = errInvalidLabel(*text).WithDetail("Option \"%s\" has an invalid value.", name).WithHint("%s", option.Hint)
+				err = errInvalidLabel(*text).WithDetail("Option \"%s\" has an invalid value.", name).
+					WithHint("%s", option.Hint)
 			}
 			return l, err
 		}

@@ -18,7 +18,9 @@ import (
 // cached values. It also converts the key offset, and a restart can end a suspension (see noteRestart). A rollback also
 // undoes the allocations that follow, as for PostgreSQL's ALTER SEQUENCE. The position pos is the one that LockSequence
 // returned.
-func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine.Definition, pos engine.Position) error {
+func (s *executor) redefine(
+	old *engine.Sequence, next engine.Sequence, d engine.Definition, pos engine.Position,
+) error {
 	next.Params = d.Params
 	if err := s.checkLabeled(old, &next, d); err != nil {
 		return err

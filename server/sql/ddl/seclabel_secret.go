@@ -46,7 +46,8 @@ func (s *executor) labelExisting(seq *engine.Sequence, pos engine.Position, l se
 		return s.rejectLabel(seq, "range")
 	case inUse:
 	case (known && !same) || s.checkShuffled(seq, seq, engine.Definition{Params: seq.Params, State: pos.State}) != nil:
-		s.Notice(sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "skipping the label of sequence \"%s\", which has another range or cannot be shuffled", seq.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState,
+			"skipping the label of sequence \"%s\", which has another range or cannot be shuffled", seq.Name).
 			WithHint("Drop the sequence and load the dump again."))
 		return s.Changes().SetComment(engine.LabelSkippedMarker(seq.OID))
 	case !known && l.specified["secret"] && l.Secret != seq.ValueOptions().Secret:
@@ -63,7 +64,8 @@ func (s *executor) labelExisting(seq *engine.Sequence, pos engine.Position, l se
 // rejectLabel returns the error for a dump that has another secret or range than a sequence in use.
 func (s *executor) rejectLabel(seq *engine.Sequence, part string) error {
 	s.LabelRejected(seq.OID)
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "shuffled sequence \"%s\" is in use, and the dump has another %s for it", seq.Name, part).
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"shuffled sequence \"%s\" is in use, and the dump has another %s for it", seq.Name, part).
 		WithDetail("The sequence keeps serving, and can return IDs that the source of the dump has used.").
 		WithHint("Drop the sequence before you load the dump, or give it a new range above its MAXVALUE and the source's, with MINVALUE, MAXVALUE, START and RESTART.")
 }
@@ -84,13 +86,15 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 		return nil
 	case shuffled && l.reset["secret"]:
 		return errShuffleFixed(seq, seq)
-	case shuffled && cause != engine.SecretNotLoaded && s.RestoringDump() && l.specified["secret"] && l.Secret != seq.Options.Secret:
+	case shuffled && cause != engine.SecretNotLoaded && s.RestoringDump() &&
+		l.specified["secret"] && l.Secret != seq.Options.Secret:
 		if inUse, err := SecretInUse(s.Session, seq, at); err != nil {
 			return err
 		} else if inUse {
 			return s.rejectLabel(seq, "secret")
 		}
-		s.Notice(sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "shuffled sequence \"%s\" keeps its secret, which differs from the one in the dump", seq.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState,
+			"shuffled sequence \"%s\" keeps its secret, which differs from the one in the dump", seq.Name).
 			WithHint("Drop the sequence and load the dump again."))
 	default:
 		return nil
@@ -106,12 +110,14 @@ func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l s
 	cause := s.Database().Suspension(old)
 	suspended := cause.OfSecret()
 	same := old.ValueOptions() == next.ValueOptions()
-	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) || engine.IsTemporary(old.OID) || (same && !suspended && !s.RestoringDump()) {
+	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) ||
+		engine.IsTemporary(old.OID) || (same && !suspended && !s.RestoringDump()) {
 		return nil
 	}
 
 	if same && suspended && !s.RestoringDump() {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is resumed with the secret that it already had", old.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"sequence \"%s\" is resumed with the secret that it already had", old.Name).
 			WithHint("If the source of the dump has another secret or range, give the sequence a new range above its MAXVALUE. " +
 				"If the dump has moved it backward, pass the IDs in use to seqd.advance_shuffled."))
 	}
@@ -132,7 +138,8 @@ func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l s
 // noteRestart is called when a sequence is restarted from the given position. A new range ends any suspension for a
 // secret, because no secret has been used in it. A plain sequence needs only a position, which the owner has chosen.
 func (s *executor) noteRestart(old, next *engine.Sequence, from sequence.State) error {
-	if s.Database().Suspension(old).OfSecret() && (old.Values() != engine.ShuffledValues || next.Params.Min > old.Params.Max) {
+	if s.Database().Suspension(old).OfSecret() &&
+		(old.Values() != engine.ShuffledValues || next.Params.Min > old.Params.Max) {
 		return s.Changes().SetSuspension(old.OID, "")
 	}
 	if inUse, err := SecretInUse(s.Session, old, from); !inUse || engine.IsTemporary(old.OID) {

@@ -47,8 +47,10 @@ func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequence
 	}
 
 	if len(dropped) > 0 {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "options of sequence \"%s\" were removed: %s", old.Name, strings.Join(dropped, " ")).
-			WithHint("To restore them, run: ALTER SEQUENCE %s SET (%s)", s.DisplayName(old), strings.Join(restore, ", ")))
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "options of sequence \"%s\" were removed: %s",
+			old.Name, strings.Join(dropped, " ")).
+			WithHint("To restore them, run: ALTER SEQUENCE %s SET (%s)",
+				s.DisplayName(old), strings.Join(restore, ", ")))
 	}
 }
 
@@ -57,18 +59,21 @@ func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequence
 func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition, from sequence.State) {
 	to := d.State.LastValue
 	p := d.Params
-	if old.Values() != engine.ShuffledValues || !d.Restarted || to == p.Min || to == old.Params.Start || s.RestoringDump() {
+	if old.Values() != engine.ShuffledValues || !d.Restarted || to == p.Min ||
+		to == old.Params.Start || s.RestoringDump() {
 		return
 	}
 
-	w := sqlstate.Warningf(sqlstate.Warning, "RESTART sets the position of shuffled sequence \"%s\", not its next value", old.Name).
+	w := sqlstate.Warningf(sqlstate.Warning,
+		"RESTART sets the position of shuffled sequence \"%s\", not its next value", old.Name).
 		WithDetail("Position %d leaves %d of %d values. A position is unrelated to the IDs that the sequence has returned, such as max(id).",
 			to, uint64(p.Max)-uint64(to)+1, uint64(p.Max)-uint64(p.Min)+1)
 	if sameRange(old.Params, p) && from.LastValue < p.Max {
 		if from.IsCalled {
 			from.LastValue++
 		}
-		w = w.WithHint("To undo the change before the next call of nextval, run: ALTER SEQUENCE %s RESTART WITH %d", s.DisplayName(old), from.LastValue)
+		w = w.WithHint("To undo the change before the next call of nextval, run: ALTER SEQUENCE %s RESTART WITH %d",
+			s.DisplayName(old), from.LastValue)
 	}
 
 	s.Notice(w)
@@ -84,13 +89,15 @@ func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
 
 	var overlaps bool
 	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
-		overlaps = seq.Params.Min <= p.Before.LastValue || (committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max)
+		overlaps = seq.Params.Min <= p.Before.LastValue ||
+			(committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max)
 	} else if seq.Persistence != engine.Temporary {
 		overlaps, err = hasReturnedValues(s.Session, seq)
 	}
 
 	if overlaps {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).
 			WithDetail("The sequence can return any value from %d to %d.", seq.Params.Min, seq.Params.Max).
 			WithHint("Unless MINVALUE is above all existing IDs, " + newRangeHint))
 	}
@@ -105,7 +112,8 @@ const newRangeHint = "roll back, or give the sequence a new range with ALTER SEQ
 func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
 	layout, _ := seq.TimeOrder()
 	if at := layout.Time(lastValue); at > time.Now().UnixMilli()+maxMillisAhead {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "time-ordered sequence \"%s\" is ahead of the clock: its position encodes %s UTC",
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"time-ordered sequence \"%s\" is ahead of the clock: its position encodes %s UTC",
 			seq.Name, time.UnixMilli(at).UTC().Format(time.DateTime)).
 			WithDetail("The sequence never moves backward. Until the clock catches up, its values are unique but do not encode the time of their allocation.").
 			WithHint("Set an earlier \"epoch\" or a larger \"shift\" with ALTER SEQUENCE ... SET. If another generator created the existing IDs, use the same epoch and shift as that generator."))
@@ -139,8 +147,11 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 			}
 
 			if found {
-				s.Notice(sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"", c.Name, t.Name, seq.Name).
-					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.", seq.Params.Min, seq.Params.Max).
+				s.Notice(sqlstate.Warningf(sqlstate.Warning,
+					"column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"",
+					c.Name, t.Name, seq.Name).
+					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.",
+						seq.Params.Min, seq.Params.Max).
 					WithHint("To prevent that, " + newRangeHint))
 				return nil
 			}
@@ -169,7 +180,9 @@ func (s *executor) warnShuffledKeys() {
 
 // shuffledColumns looks up a table and a sequence. If the sequence is shuffled, it also returns the numbers of the
 // columns that the sequence fills.
-func (s *executor) shuffledColumns(db *engine.Database, pair [2]engine.OID) (t *engine.Table, seq *engine.Sequence, columns []int16) {
+func (s *executor) shuffledColumns(
+	db *engine.Database, pair [2]engine.OID,
+) (t *engine.Table, seq *engine.Sequence, columns []int16) {
 	t, hasTable := db.TableByOID(pair[0])
 	seq, hasSequence := db.SequenceByOID(pair[1])
 	if hasTable && hasSequence && seq.Values() == engine.ShuffledValues {
@@ -196,7 +209,8 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 	// A default that passes the name as text has no dependency on the sequence, so no index lists its table.
 	for t := range db.Tables {
 		for i := range t.Columns {
-			if s.sequenceNamedByDefault(&t.Columns[i]) == seq.OID && t.OID != seq.OwnedBy.Table && !slices.Contains(tables, t) {
+			if s.sequenceNamedByDefault(&t.Columns[i]) == seq.OID && t.OID != seq.OwnedBy.Table &&
+				!slices.Contains(tables, t) {
 				tables = append(tables, t)
 			}
 		}
@@ -213,5 +227,6 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 // as its default.
 func (s *executor) fillsColumn(seq *engine.Sequence, t *engine.Table, i int) bool {
 	c := &t.Columns[i]
-	return !c.Dropped && ((seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1) || s.defaultSequence(c) == seq.OID)
+	return !c.Dropped &&
+		((seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1) || s.defaultSequence(c) == seq.OID)
 }

@@ -94,11 +94,18 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 // options translates the options of the syntax tree into those of the engine.
 func (s *executor) options(list []parser.SeqOption) []engine.Option {
 	kinds := map[parser.SeqOptionKind]engine.OptionKind{
-		parser.SeqAs: engine.OptionAs, parser.SeqCache: engine.OptionCache, parser.SeqCycle: engine.OptionCycle,
-		parser.SeqIncrement: engine.OptionIncrement, parser.SeqMaxValue: engine.OptionMaxValue,
-		parser.SeqMinValue: engine.OptionMinValue, parser.SeqOwnedBy: engine.OptionOwnedBy,
-		parser.SeqName: engine.OptionSequenceName, parser.SeqStart: engine.OptionStart,
-		parser.SeqRestart: engine.OptionRestart, parser.SeqLogged: engine.OptionLogged, parser.SeqUnlogged: engine.OptionUnlogged,
+		parser.SeqAs:        engine.OptionAs,
+		parser.SeqCache:     engine.OptionCache,
+		parser.SeqCycle:     engine.OptionCycle,
+		parser.SeqIncrement: engine.OptionIncrement,
+		parser.SeqMaxValue:  engine.OptionMaxValue,
+		parser.SeqMinValue:  engine.OptionMinValue,
+		parser.SeqOwnedBy:   engine.OptionOwnedBy,
+		parser.SeqName:      engine.OptionSequenceName,
+		parser.SeqStart:     engine.OptionStart,
+		parser.SeqRestart:   engine.OptionRestart,
+		parser.SeqLogged:    engine.OptionLogged,
+		parser.SeqUnlogged:  engine.OptionUnlogged,
 	}
 
 	options := make([]engine.Option, len(list))

@@ -139,7 +139,9 @@ type Locks interface {
 	// LockSequence locks a sequence. It returns the sequence's exact position and its current
 	// definition, which may have changed during the wait. The lock is always exclusive; mode is only
 	// what pg_locks shows.
-	LockSequence(name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes) (*engine.Sequence, engine.Position, error)
+	LockSequence(
+		name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes,
+	) (*engine.Sequence, engine.Position, error)
 	// DiscardCachedValues discards the values of a sequence that this session has cached.
 	DiscardCachedValues(sequence engine.OID)
 	// LockTable locks a table. The transaction then sees the table's latest committed rows.

@@ -34,7 +34,8 @@ func errSystemColumnName(name string) error {
 // sort order.
 func errSystemColumnInIndex(name, method string) error {
 	if typ := map[string]string{"cmax": "cid", "cmin": "cid", "xmax": "xid", "xmin": "xid"}[name]; typ != "" {
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "data type %s has no default operator class for access method \"%s\"", typ, method).
+		return sqlstate.Errorf(sqlstate.UndefinedObject,
+			"data type %s has no default operator class for access method \"%s\"", typ, method).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 	}
 	return sqlstate.New(sqlstate.FeatureNotSupported, "index creation on system columns is not supported")
@@ -42,7 +43,8 @@ func errSystemColumnInIndex(name, method string) error {
 
 // rejectSystemColumns rejects an index whose expressions refer to system columns.
 func rejectSystemColumns(expressions any) error {
-	if slices.ContainsFunc(columnsIn(expressions), func(c *parser.ColumnRef) bool { return isSystemColumn(c.Fields[len(c.Fields)-1]) }) {
+	if slices.ContainsFunc(columnsIn(expressions),
+		func(c *parser.ColumnRef) bool { return isSystemColumn(c.Fields[len(c.Fields)-1]) }) {
 		return errSystemColumnInIndex("", "")
 	}
 	return nil

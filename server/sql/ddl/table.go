@@ -219,7 +219,15 @@ const maxColumns = 1600
 
 // copyColumn adds a copy of another table's column.
 func (m *tableMaker) copyColumn(c *engine.Column, withDefault bool) error {
-	next := engine.Column{Name: c.Name, Type: c.Type, Typmod: c.Typmod, Dims: c.Dims, NotNull: c.NotNull, Collation: c.Collation, Domain: c.Domain}
+	next := engine.Column{
+		Name:      c.Name,
+		Type:      c.Type,
+		Typmod:    c.Typmod,
+		Dims:      c.Dims,
+		NotNull:   c.NotNull,
+		Collation: c.Collation,
+		Domain:    c.Domain,
+	}
 	if withDefault && c.Default != nil {
 		d := *c.Default
 		var err error

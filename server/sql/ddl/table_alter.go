@@ -81,7 +81,8 @@ func (a *alteration) command(found engine.Relation, c *parser.AlterTableCmd) err
 // errNotForKind returns the error for a subcommand that does not apply to the kind of relation found.
 func errNotForKind(c *parser.AlterTableCmd, found engine.Relation) error {
 	_, name := found.Where()
-	return sqlstate.Errorf(sqlstate.WrongObjectType, "ALTER action %s cannot be performed on relation \"%s\"", commandName(c), name).
+	return sqlstate.Errorf(sqlstate.WrongObjectType, "ALTER action %s cannot be performed on relation \"%s\"",
+		commandName(c), name).
 		WithDetail("This operation is not supported for %ss.", namespace.KindName(found.Kind()))
 }
 
@@ -92,12 +93,18 @@ func commandName(c *parser.AlterTableCmd) string {
 	}
 
 	names := map[parser.AlterTableKind]string{
-		parser.AlterAddColumn: "ADD COLUMN", parser.AlterDropColumn: "DROP COLUMN", parser.AlterSetDefault: "ALTER COLUMN ... SET DEFAULT",
-		parser.AlterDropDefault: "ALTER COLUMN ... DROP DEFAULT", parser.AlterSetNotNull: "ALTER COLUMN ... SET NOT NULL",
-		parser.AlterDropNotNull: "ALTER COLUMN ... DROP NOT NULL", parser.AlterColumnType: "ALTER COLUMN ... SET DATA TYPE",
-		parser.AlterAddConstraint: "ADD CONSTRAINT", parser.AlterDropConstraint: "DROP CONSTRAINT",
-		parser.AlterAddIdentity: "ALTER COLUMN ... ADD IDENTITY", parser.AlterSetIdentity: "ALTER COLUMN ... SET",
-		parser.AlterDropIdentity: "ALTER COLUMN ... DROP IDENTITY",
+		parser.AlterAddColumn:      "ADD COLUMN",
+		parser.AlterDropColumn:     "DROP COLUMN",
+		parser.AlterSetDefault:     "ALTER COLUMN ... SET DEFAULT",
+		parser.AlterDropDefault:    "ALTER COLUMN ... DROP DEFAULT",
+		parser.AlterSetNotNull:     "ALTER COLUMN ... SET NOT NULL",
+		parser.AlterDropNotNull:    "ALTER COLUMN ... DROP NOT NULL",
+		parser.AlterColumnType:     "ALTER COLUMN ... SET DATA TYPE",
+		parser.AlterAddConstraint:  "ADD CONSTRAINT",
+		parser.AlterDropConstraint: "DROP CONSTRAINT",
+		parser.AlterAddIdentity:    "ALTER COLUMN ... ADD IDENTITY",
+		parser.AlterSetIdentity:    "ALTER COLUMN ... SET",
+		parser.AlterDropIdentity:   "ALTER COLUMN ... DROP IDENTITY",
 	}
 
 	if name, ok := names[c.Kind]; ok {
@@ -110,10 +117,12 @@ func commandName(c *parser.AlterTableCmd) string {
 func (m *tableMaker) alterAddColumn(c *parser.AlterTableCmd) error {
 	if old, _ := m.table.Column(c.Column.Name); old != nil {
 		if c.IfExists {
-			m.s.Notice(sqlstate.Noticef(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists, skipping", c.Column.Name, m.table.Name))
+			m.s.Notice(sqlstate.Noticef(sqlstate.DuplicateColumn,
+				"column \"%s\" of relation \"%s\" already exists, skipping", c.Column.Name, m.table.Name))
 			return nil
 		}
-		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", c.Column.Name, m.table.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists",
+			c.Column.Name, m.table.Name)
 	}
 
 	constraints, err := m.addColumn(c.Column)
@@ -143,7 +152,8 @@ func (m *tableMaker) alterDropColumn(c *parser.AlterTableCmd) error {
 	case n == 0 && isSystemColumn(c.Name):
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot drop system column \"%s\"", c.Name)
 	case n == 0 && c.IfExists:
-		m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", c.Name, m.table.Name))
+		m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"column \"%s\" of relation \"%s\" does not exist, skipping", c.Name, m.table.Name))
 		return nil
 	case n == 0:
 		return errNoColumn(c.Name, m.table)
@@ -153,7 +163,8 @@ func (m *tableMaker) alterDropColumn(c *parser.AlterTableCmd) error {
 }
 
 func errNoConstraint(name string, t *engine.Table) error {
-	return sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", name, t.Name)
+	return sqlstate.Errorf(sqlstate.UndefinedObject,
+		"constraint \"%s\" of relation \"%s\" does not exist", name, t.Name)
 }
 
 // alterConstraint executes ALTER CONSTRAINT and VALIDATE CONSTRAINT.
@@ -168,7 +179,8 @@ func (m *tableMaker) alterConstraint(c *parser.AlterTableCmd) error {
 		return errNoConstraint(c.Name, m.table)
 	case c.Kind == parser.AlterConstraint && c.Constraint.HasEnforcement:
 		if x.Kind != engine.ConstraintForeign {
-			return sqlstate.Errorf(sqlstate.WrongObjectType, "cannot alter enforceability of constraint \"%s\" of relation \"%s\"", c.Name, m.table.Name)
+			return sqlstate.Errorf(sqlstate.WrongObjectType,
+				"cannot alter enforceability of constraint \"%s\" of relation \"%s\"", c.Name, m.table.Name)
 		}
 		if x.NotEnforced != c.Constraint.NotEnforced {
 			x.NotEnforced, x.NotValid = c.Constraint.NotEnforced, c.Constraint.NotEnforced
@@ -178,12 +190,14 @@ func (m *tableMaker) alterConstraint(c *parser.AlterTableCmd) error {
 			x.Deferred = c.Constraint.Deferred
 		}
 	case c.Kind == parser.AlterConstraint && x.Kind != engine.ConstraintForeign:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key constraint", c.Name, m.table.Name)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"constraint \"%s\" of relation \"%s\" is not a foreign key constraint", c.Name, m.table.Name)
 	case c.Kind == parser.AlterConstraint:
 		x.Deferrable = c.Constraint.Deferrable
 		x.Deferred = c.Constraint.Deferred
 	case x.Kind != engine.ConstraintForeign && x.Kind != engine.ConstraintCheck:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", c.Name, m.table.Name)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", c.Name, m.table.Name)
 	case x.NotEnforced:
 		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "cannot validate NOT ENFORCED constraint")
 	case !x.NotValid:
@@ -205,7 +219,8 @@ func (m *tableMaker) alterDropConstraint(c *parser.AlterTableCmd) error {
 	old := m.table.Constraint(c.Name)
 	if old == nil {
 		if c.IfExists {
-			m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "constraint \"%s\" of relation \"%s\" does not exist, skipping", c.Name, m.table.Name))
+			m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+				"constraint \"%s\" of relation \"%s\" does not exist, skipping", c.Name, m.table.Name))
 			return nil
 		}
 		return errNoConstraint(c.Name, m.table)
@@ -294,7 +309,9 @@ func (k *columnMaker) defaultStillFits() error {
 		return nil
 	}
 
-	return sqlstate.Errorf(sqlstate.DatatypeMismatch, "default for column \"%s\" cannot be cast automatically to type %s", k.c.Name, pgtypes.Format(pgtypes.OID(k.c.Type)))
+	return sqlstate.Errorf(sqlstate.DatatypeMismatch,
+		"default for column \"%s\" cannot be cast automatically to type %s",
+		k.c.Name, pgtypes.Format(pgtypes.OID(k.c.Type)))
 }
 
 // alterType executes ALTER COLUMN … TYPE. The sequence of an identity column gets the type, too.
@@ -305,7 +322,8 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 
 	for i := range k.table.Columns {
 		if g := &k.table.Columns[i]; g.Generated && slices.Contains(g.From, n) {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a generated column").
+			return sqlstate.New(sqlstate.FeatureNotSupported,
+				"cannot alter type of a column used by a generated column").
 				WithDetail("Column \"%s\" is used by generated column \"%s\".", k.c.Name, g.Name)
 		}
 	}
@@ -342,10 +360,15 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 		return nil
 	}
 
-	options := []engine.Option{{Kind: engine.OptionAs, Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) }}}
+	options := []engine.Option{{
+		Kind: engine.OptionAs,
+		Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) },
+	}}
 	if seq.Values() == engine.ShuffledValues { // The bounds determine the permutation, so they must not follow the type.
-		options = append(options, engine.Option{Kind: engine.OptionMinValue, Value: strconv.FormatInt(seq.Params.Min, 10)},
-			engine.Option{Kind: engine.OptionMaxValue, Value: strconv.FormatInt(seq.Params.Max, 10)})
+		options = append(options, engine.Option{
+			Kind:  engine.OptionMinValue,
+			Value: strconv.FormatInt(seq.Params.Min, 10),
+		}, engine.Option{Kind: engine.OptionMaxValue, Value: strconv.FormatInt(seq.Params.Max, 10)})
 	}
 
 	return k.s.alterOptions(seq, options)
@@ -365,7 +388,8 @@ func (k *columnMaker) identitySequence(n int16) (seq *engine.Sequence) {
 
 func (k *columnMaker) alterDefault(c *parser.AlterTableCmd) error {
 	if k.c.Identity != 0 {
-		e := sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column", c.Name, k.table.Name)
+		e := sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column",
+			c.Name, k.table.Name)
 		if c.Kind == parser.AlterDropDefault {
 			return e.WithHint("Use ALTER TABLE ... ALTER COLUMN ... DROP IDENTITY instead.")
 		}
@@ -373,7 +397,8 @@ func (k *columnMaker) alterDefault(c *parser.AlterTableCmd) error {
 	}
 
 	if k.c.Generated {
-		e := sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is a generated column", c.Name, k.table.Name)
+		e := sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is a generated column",
+			c.Name, k.table.Name)
 		if c.Kind == parser.AlterDropDefault {
 			return e.WithHint("Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead.")
 		}
@@ -395,7 +420,8 @@ func (k *columnMaker) alterDefault(c *parser.AlterTableCmd) error {
 
 func (k *columnMaker) dropNotNull(n int16) error {
 	if k.c.Identity != 0 {
-		return sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column", k.c.Name, k.table.Name)
+		return sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column",
+			k.c.Name, k.table.Name)
 	}
 
 	for _, x := range k.table.Constraints {
@@ -417,10 +443,12 @@ func (k *columnMaker) alterIdentity(c *parser.AlterTableCmd, n int16) error {
 
 	if k.c.Identity == 0 {
 		if c.Kind == parser.AlterDropIdentity && c.IfExists {
-			k.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "column \"%s\" of relation \"%s\" is not an identity column, skipping", c.Name, k.table.Name))
+			k.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+				"column \"%s\" of relation \"%s\" is not an identity column, skipping", c.Name, k.table.Name))
 			return nil
 		}
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not an identity column", c.Name, k.table.Name)
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"column \"%s\" of relation \"%s\" is not an identity column", c.Name, k.table.Name)
 	}
 
 	if c.GeneratedAgain != 0 {
@@ -476,11 +504,15 @@ func (k *columnMaker) addIdentity(c *parser.AlterTableCmd, n int16) error {
 
 	switch {
 	case !before.NotNull:
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" must be declared NOT NULL before identity can be added", c.Name, k.table.Name)
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"column \"%s\" of relation \"%s\" must be declared NOT NULL before identity can be added",
+			c.Name, k.table.Name)
 	case before.Identity != 0:
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is already an identity column", c.Name, k.table.Name)
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"column \"%s\" of relation \"%s\" is already an identity column", c.Name, k.table.Name)
 	case before.Default != nil:
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" already has a default value", c.Name, k.table.Name)
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"column \"%s\" of relation \"%s\" already has a default value", c.Name, k.table.Name)
 	}
 
 	k.sequences[len(k.sequences)-1].owner.Column = n
@@ -522,7 +554,8 @@ func (s *executor) renamePart(r *parser.RenamePartStmt) (string, error) {
 		}
 
 		if other, _ := next.Column(r.NewName); other != nil {
-			return "", sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", r.NewName, t.Name)
+			return "", sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists",
+				r.NewName, t.Name)
 		}
 
 		_, number := t.Column(r.Name)
@@ -539,7 +572,8 @@ func (s *executor) renamePart(r *parser.RenamePartStmt) (string, error) {
 
 	c := next.Constraint(r.Name)
 	if c == nil {
-		return "", sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", r.Name, t.Name)
+		return "", sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist",
+			r.Name, t.Name)
 	}
 
 	if i, ok := s.Database().IndexByOID(c.Index); ok && c.Kind != engine.ConstraintForeign {
@@ -550,7 +584,8 @@ func (s *executor) renamePart(r *parser.RenamePartStmt) (string, error) {
 	}
 
 	if next.Constraint(r.NewName) != nil {
-		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", r.NewName, t.Name)
+		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists",
+			r.NewName, t.Name)
 	}
 	if column := unvalidatedColumn(next, c); column != nil {
 		column.NotNullName = r.NewName

@@ -54,7 +54,8 @@ func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column
 			name = c.Columns[i]
 		}
 		if pgtypes.IsPseudo(typ) {
-			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", name, pgtypes.Format(typ))
+			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s",
+				name, pgtypes.Format(typ))
 		}
 		if err := namespace.RejectRowType(s.Evaluator(), typ); err != nil {
 			return nil, err

@@ -49,7 +49,8 @@ func (m *tableMaker) addColumn(d *parser.TableColumn) ([]parser.Constraint, erro
 	var err error
 	if serial != 0 {
 		if d.Type.ArrayDims > 0 {
-			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "array of serial is not implemented").At(int(d.Type.Pos))
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "array of serial is not implemented").
+				At(int(d.Type.Pos))
 		}
 		k.c.Type = engine.OID(serial)
 	} else if err = k.setType(&d.Type); err != nil {
@@ -101,7 +102,8 @@ func (k *columnMaker) setType(t *parser.TypeName) error {
 		return err
 	}
 	if pgtypes.IsPseudo(oid) {
-		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", k.c.Name, pgtypes.Format(oid))
+		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s",
+			k.c.Name, pgtypes.Format(oid))
 	}
 
 	k.c.Type = engine.OID(oid)
@@ -261,14 +263,18 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 		case !ok:
 			return 0, namespace.NoSchema(name.Schema)
 		case schema.OID != k.table.Schema: // PostgreSQL looks for the table in the sequence's schema.
-			return 0, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s.%s\" does not exist", name.Schema, k.table.Name)
+			return 0, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s.%s\" does not exist",
+				name.Schema, k.table.Name)
 		}
 	}
 
 	list := k.s.options(rest)
 	hasType := slices.ContainsFunc(rest, func(o parser.SeqOption) bool { return o.Kind == parser.SeqAs })
 	if !hasType {
-		list = append([]engine.Option{{Kind: engine.OptionAs, Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) }}}, list...)
+		list = append([]engine.Option{{
+			Kind: engine.OptionAs,
+			Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) },
+		}}, list...)
 	}
 
 	definition, err := engine.CreateOptions(list)
@@ -302,7 +308,10 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 		Persistence: persistence,
 		Definition:  definition,
 	})
-	k.sequences = append(k.sequences, madeSequence{oid, engine.OwnedBy{Table: k.table.OID, Column: int16(len(k.table.Columns) + 1), Identity: identity}})
+	k.sequences = append(k.sequences, madeSequence{
+		oid,
+		engine.OwnedBy{Table: k.table.OID, Column: int16(len(k.table.Columns) + 1), Identity: identity},
+	})
 	return oid, err
 }
 
@@ -331,7 +340,8 @@ func (k *columnMaker) sequencePersistence(options []parser.SeqOption) (engine.Pe
 		case seen:
 			return 0, sqlstate.New(sqlstate.SyntaxError, "conflicting or redundant options").At(int(o.Pos))
 		case persistence == engine.Temporary:
-			return 0, sqlstate.New(sqlstate.InvalidTableDefinition, "cannot set logged status of a temporary sequence").At(int(o.Pos))
+			return 0, sqlstate.New(sqlstate.InvalidTableDefinition, "cannot set logged status of a temporary sequence").
+				At(int(o.Pos))
 		case o.Kind == parser.SeqLogged:
 			persistence = engine.Permanent
 		default:
@@ -387,7 +397,8 @@ func (k *columnMaker) defaultText(x parser.Expr, text string) *engine.Default {
 
 // sequenceCall matches the sequence in nextval('name') and nextval('name'::regclass). It does not match
 // nextval('name'::text), where the name is looked up only when the function runs. See scenarios/relations.txt.
-var sequenceCall = regexp.MustCompile(`(?i)\b(?:nextval|currval)\s*\(\s*('((?:[^']|'')*)'(?:\s*::\s*(?:pg_catalog\.)?regclass)?)\s*\)`)
+var sequenceCall = regexp.MustCompile(
+	`(?i)\b(?:nextval|currval)\s*\(\s*('((?:[^']|'')*)'(?:\s*::\s*(?:pg_catalog\.)?regclass)?)\s*\)`)
 
 // cutSequences splits the source text of an expression at the sequence names in its nextval and currval calls. It
 // returns the text around the names, and the OIDs of the sequences.

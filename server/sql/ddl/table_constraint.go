@@ -28,7 +28,14 @@ func (m *tableMaker) constraints(list []parser.Constraint) error {
 // key is merged into that key, which takes its name if it has none (transformIndexConstraints).
 func inCreationOrder(list []parser.Constraint) (out []parser.Constraint) {
 	list = withAttributes(list)
-	for _, kind := range []parser.ConstraintKind{parser.ConstraintNotNull, parser.ConstraintCheck, parser.ConstraintPrimaryKey, parser.ConstraintUnique, parser.ConstraintForeignKey, parser.ConstraintExclude} {
+	for _, kind := range []parser.ConstraintKind{
+		parser.ConstraintNotNull,
+		parser.ConstraintCheck,
+		parser.ConstraintPrimaryKey,
+		parser.ConstraintUnique,
+		parser.ConstraintForeignKey,
+		parser.ConstraintExclude,
+	} {
 		for _, c := range list {
 			if c.Kind != kind {
 				continue
@@ -116,7 +123,8 @@ func (m *tableMaker) addConstraint(c *parser.Constraint) error {
 		return err
 	}
 	if m.table.Constraint(made.Name) != nil {
-		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", made.Name, m.table.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists",
+			made.Name, m.table.Name)
 	}
 	if made.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 		return err
@@ -145,7 +153,8 @@ func (m *tableMaker) check(c *parser.Constraint, made *engine.Constraint) error 
 			continue
 		}
 		if column == nil && isSystemColumn(name) {
-			return sqlstate.Errorf(sqlstate.InvalidColumnReference, "system column \"%s\" reference in check constraint is invalid", name)
+			return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+				"system column \"%s\" reference in check constraint is invalid", name)
 		}
 		if column == nil {
 			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" does not exist", name).At(int(ref.Pos))
@@ -200,8 +209,10 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 		what = "primary key"
 		name2 = ""
 
-		if slices.ContainsFunc(m.table.Constraints, func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
-			e := sqlstate.Errorf(sqlstate.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", m.table.Name)
+		if slices.ContainsFunc(m.table.Constraints,
+			func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
+			e := sqlstate.Errorf(sqlstate.InvalidTableDefinition,
+				"multiple primary keys for table \"%s\" are not allowed", m.table.Name)
 			if m.alter != nil {
 				return e
 			}
@@ -251,7 +262,8 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 	for _, name := range c.Include {
 		_, n := m.table.Column(name)
 		if n == 0 {
-			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" named in key does not exist", name).At(int(c.Pos))
+			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" named in key does not exist", name).
+				At(int(c.Pos))
 		}
 		index.Include = append(index.Include, n)
 	}
@@ -279,9 +291,11 @@ func (m *tableMaker) keyColumns(c *parser.Constraint, what string) (numbers []in
 		case n == 0 && m.alter != nil && c.Kind == parser.ConstraintPrimaryKey:
 			return nil, errNoColumn(name, m.table)
 		case n == 0:
-			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" named in key does not exist", name).At(int(c.Pos))
+			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" named in key does not exist", name).
+				At(int(c.Pos))
 		case slices.Contains(numbers, n):
-			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" appears twice in %s constraint", name, what).At(int(c.Pos))
+			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" appears twice in %s constraint",
+				name, what).At(int(c.Pos))
 		}
 
 		numbers = append(numbers, n)
@@ -353,7 +367,8 @@ func (m *tableMaker) referencedTable(name parser.RangeVar) (*engine.Table, error
 	case t.OID == m.table.OID:
 		return m.table, nil
 	case t.Persistence != engine.Temporary && m.table.Persistence == engine.Temporary:
-		rejected := sqlstate.New(sqlstate.InvalidTableDefinition, "constraints on temporary tables may reference only temporary tables")
+		rejected := sqlstate.New(sqlstate.InvalidTableDefinition,
+			"constraints on temporary tables may reference only temporary tables")
 		if err := m.s.Evaluator().Tolerate(rejected); err != nil {
 			return nil, err
 		}
@@ -361,9 +376,11 @@ func (m *tableMaker) referencedTable(name parser.RangeVar) (*engine.Table, error
 
 	switch {
 	case t.Persistence == engine.Temporary && m.table.Persistence == engine.Permanent:
-		return nil, sqlstate.New(sqlstate.InvalidTableDefinition, "constraints on permanent tables may reference only permanent tables")
+		return nil, sqlstate.New(sqlstate.InvalidTableDefinition,
+			"constraints on permanent tables may reference only permanent tables")
 	case t.Persistence == engine.Temporary && m.table.Persistence == engine.Unlogged:
-		return nil, sqlstate.New(sqlstate.InvalidTableDefinition, "constraints on unlogged tables may reference only permanent or unlogged tables")
+		return nil, sqlstate.New(sqlstate.InvalidTableDefinition,
+			"constraints on unlogged tables may reference only permanent or unlogged tables")
 	case m.s.CheckRelationPrivilege(t.OID, acl.References) != nil:
 		return t, nil // The caller reports the error. A role without the privilege must not block the table.
 	case m.s.Evaluator().Running().Changes(t.OID): // The enclosing statement would not know about the new foreign key.
@@ -387,7 +404,8 @@ func keysFit(t, target *engine.Table, c *engine.Constraint) error {
 		if query.CanRefer(pgtypes.OID(from.Type), pgtypes.OID(to.Type)) {
 			continue
 		}
-		return sqlstate.Errorf(sqlstate.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", c.Name).
+		return sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"foreign key constraint \"%s\" cannot be implemented", c.Name).
 			WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name,
 				pgtypes.Format(declaredType(from)), pgtypes.Format(declaredType(to)))
 	}
@@ -448,7 +466,8 @@ func deleteColumns(t *engine.Table, c *parser.Constraint, made *engine.Constrain
 
 	for i, n := range numbers {
 		if !slices.Contains(made.Columns, n) {
-			return sqlstate.Errorf(sqlstate.InvalidColumnReference, "column \"%s\" referenced in ON DELETE SET action must be part of foreign key", c.OnDeleteColumns[i])
+			return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+				"column \"%s\" referenced in ON DELETE SET action must be part of foreign key", c.OnDeleteColumns[i])
 		}
 	}
 
@@ -470,7 +489,8 @@ func foreignColumns(t *engine.Table, names []string) (numbers []int16, err error
 			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "system columns cannot be used in foreign keys")
 		}
 		if n == 0 {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" referenced in foreign key constraint does not exist", name)
+			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn,
+				"column \"%s\" referenced in foreign key constraint does not exist", name)
 		}
 		numbers = append(numbers, n)
 	}
@@ -507,11 +527,14 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 
 	switch {
 	case made.Index == 0 && len(c.RefColumns) == 0:
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "there is no primary key for referenced table \"%s\"", target.Name)
+		return sqlstate.Errorf(sqlstate.UndefinedObject,
+			"there is no primary key for referenced table \"%s\"", target.Name)
 	case len(made.Columns) != len(made.ReferencedColumns):
-		return sqlstate.New(sqlstate.InvalidForeignKey, "number of referencing and referenced columns for foreign key disagree")
+		return sqlstate.New(sqlstate.InvalidForeignKey,
+			"number of referencing and referenced columns for foreign key disagree")
 	case made.Index == 0:
-		return sqlstate.Errorf(sqlstate.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table \"%s\"", target.Name)
+		return sqlstate.Errorf(sqlstate.InvalidForeignKey,
+			"there is no unique constraint matching given keys for referenced table \"%s\"", target.Name)
 	}
 
 	if key := target.ConstraintOf(made.Index); key != nil && key.Deferrable {
@@ -519,7 +542,8 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 		if key.Kind == engine.ConstraintPrimary && len(c.RefColumns) == 0 {
 			what = "primary key"
 		}
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use a deferrable %s for referenced table \"%s\"", what, target.Name)
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"cannot use a deferrable %s for referenced table \"%s\"", what, target.Name)
 	}
 
 	return nil

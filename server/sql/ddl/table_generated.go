@@ -56,7 +56,8 @@ func (m *tableMaker) markNullColumn() error {
 // dropExpression executes ALTER COLUMN … DROP EXPRESSION. The column keeps its values.
 func (k *columnMaker) dropExpression(c *parser.AlterTableCmd) error {
 	if !k.c.Generated {
-		err := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not a stored generated column", c.Name, k.table.Name)
+		err := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"column \"%s\" of relation \"%s\" is not a stored generated column", c.Name, k.table.Name)
 		if !c.IfExists {
 			return err
 		}
@@ -65,7 +66,8 @@ func (k *columnMaker) dropExpression(c *parser.AlterTableCmd) error {
 	}
 
 	if k.c.Virtual {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "ALTER TABLE / DROP EXPRESSION is not supported for virtual generated columns").
+		return sqlstate.New(sqlstate.FeatureNotSupported,
+			"ALTER TABLE / DROP EXPRESSION is not supported for virtual generated columns").
 			WithDetail("Column \"%s\" of relation \"%s\" is a virtual generated column.", c.Name, k.table.Name)
 	}
 
@@ -78,7 +80,8 @@ func (k *columnMaker) dropExpression(c *parser.AlterTableCmd) error {
 // setExpression executes ALTER COLUMN … SET EXPRESSION.
 func (k *columnMaker) setExpression(c *parser.AlterTableCmd) error {
 	if !k.c.Generated {
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not a generated column", c.Name, k.table.Name)
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"column \"%s\" of relation \"%s\" is not a generated column", c.Name, k.table.Name)
 	}
 
 	text, from, err := query.Generation(k.s.Evaluator(), c.Expr, c.Text, k.table, &k.c)
@@ -100,7 +103,8 @@ func (k *columnMaker) setExpression(c *parser.AlterTableCmd) error {
 func rejectVirtual(t *engine.Table, what string, columns ...int16) error {
 	for _, n := range columns {
 		if c := t.ColumnAt(n); c != nil && c.Virtual {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s on virtual generated columns are not supported", what)
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"%s on virtual generated columns are not supported", what)
 		}
 	}
 	return nil

@@ -114,7 +114,9 @@ func includedColumns(t *engine.Table, names []string) (numbers []int16, err erro
 }
 
 // indexColumn builds a column of an index. name is the column's part of the generated name of an unnamed index.
-func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method string) (c engine.IndexColumn, name string, err error) {
+func (s *executor) indexColumn(
+	t *engine.Table, e *parser.IndexElem, method string,
+) (c engine.IndexColumn, name string, err error) {
 	e = s.simplified(t, *e)
 	c = engine.IndexColumn{Desc: e.Desc, NullsFirst: e.NullsFirst}
 
@@ -133,7 +135,8 @@ func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method stri
 	} else if err := query.CheckIndexExpression(e.Expr, s.Evaluator(), t, s.RestoringDump()); err != nil {
 		return c, "", err
 	} else {
-		c.Expression, name = query.StoredAsWritten(s.Evaluator(), strings.TrimSpace(e.Text), t), query.IndexColumnName(s.Evaluator(), e.Expr)
+		c.Expression, name = query.StoredAsWritten(s.Evaluator(), strings.TrimSpace(e.Text), t),
+			query.IndexColumnName(s.Evaluator(), e.Expr)
 		if text, ok := query.CanonicalText(e.Expr, s.Evaluator(), t, 0, -1); ok {
 			c.Expression = text
 			if !looksLikeFunction(e.Expr) {
@@ -215,7 +218,8 @@ func (s *executor) renameIndex(i *engine.Index, name string) error {
 
 	if c := t.Constraint(i.Name); c != nil && c.Index == i.OID && c.Kind != engine.ConstraintForeign {
 		if t.Constraint(name) != nil {
-			return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", name, t.Name)
+			return sqlstate.Errorf(sqlstate.DuplicateObject,
+				"constraint \"%s\" for relation \"%s\" already exists", name, t.Name)
 		}
 		table := t.Clone()
 		table.Constraint(i.Name).Name = name
@@ -240,7 +244,8 @@ func (s *executor) setTablePersistence(found engine.Relation, before *engine.Tab
 	}
 
 	if t.Persistence == engine.Temporary {
-		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change logged status of table \"%s\" because it is temporary", t.Name)
+		return sqlstate.Errorf(sqlstate.InvalidTableDefinition,
+			"cannot change logged status of table \"%s\" because it is temporary", t.Name)
 	}
 	if t.Persistence == p {
 		return nil
@@ -282,7 +287,8 @@ func (s *executor) setTablePersistence(found engine.Relation, before *engine.Tab
 // safe in seqd, where an unlogged table is as durable as any other.
 func (s *executor) warnUnloggedReference(t, target *engine.Table) {
 	if t.Persistence == engine.Permanent && target.Persistence == engine.Unlogged {
-		s.Notice(sqlstate.Warningf(sqlstate.InvalidTableDefinition, "permanent table \"%s\" references unlogged table \"%s\"", t.Name, target.Name).
+		s.Notice(sqlstate.Warningf(sqlstate.InvalidTableDefinition,
+			"permanent table \"%s\" references unlogged table \"%s\"", t.Name, target.Name).
 			WithHint("PostgreSQL rejects this statement."))
 	}
 }
@@ -432,8 +438,11 @@ func (s *executor) truncated(tables []*engine.Table, behavior parser.DropBehavio
 				s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "truncate cascades to table \"%s\"", t.Name))
 				tables = append(tables, t)
 				refused = s.CheckRelationPrivilege(t.OID, acl.Truncate)
-			case slices.ContainsFunc(t.Constraints, func(c engine.Constraint) bool { return c.References == tables[i].OID && !c.NotEnforced }):
-				refused = sqlstate.New(sqlstate.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
+			case slices.ContainsFunc(t.Constraints, func(c engine.Constraint) bool {
+				return c.References == tables[i].OID && !c.NotEnforced
+			}):
+				refused = sqlstate.New(sqlstate.FeatureNotSupported,
+					"cannot truncate a table referenced in a foreign key constraint").
 					WithDetail("Table \"%s\" references \"%s\".", t.Name, tables[i].Name).
 					WithHint("Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.", t.Name)
 			}

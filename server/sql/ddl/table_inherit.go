@@ -49,7 +49,9 @@ func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, 
 			}
 
 			m.inherited[column.Name] = column
-			at := slices.IndexFunc(own, func(e parser.TableElement) bool { return e.Column != nil && e.Column.Name == column.Name })
+			at := slices.IndexFunc(own, func(e parser.TableElement) bool {
+				return e.Column != nil && e.Column.Name == column.Name
+			})
 			if at < 0 {
 				elements = append(elements, parser.TableElement{Column: &parser.TableColumn{Name: column.Name}})
 				continue
@@ -65,14 +67,17 @@ func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, 
 
 // inheritConstraints appends the check constraints of a parent to the elements of its child. A partition also gets the
 // parent's keys and indexes. As in PostgreSQL, check constraints with the same name are merged.
-func (m *tableMaker) inheritConstraints(elements []parser.TableElement, parent *engine.Table, partition bool) ([]parser.TableElement, error) {
+func (m *tableMaker) inheritConstraints(
+	elements []parser.TableElement, parent *engine.Table, partition bool,
+) ([]parser.TableElement, error) {
 	parts := map[string]bool{"constraints": true, "indexes": partition}
 	m.likes = append(m.likes, likeness{parent, parts})
 	list, err := m.likeConstraints(parent, parts)
 	for i := range list {
 		named := func(c parser.Constraint) bool { return c.Name != "" && c.Name == list[i].Name }
 		if !list[i].NoInherit && !slices.ContainsFunc(elements, func(e parser.TableElement) bool {
-			return (e.Constraint != nil && named(*e.Constraint)) || (e.Column != nil && slices.ContainsFunc(e.Column.Constraints, named))
+			return (e.Constraint != nil && named(*e.Constraint)) ||
+				(e.Column != nil && slices.ContainsFunc(e.Column.Constraints, named))
 		}) {
 			elements = append(elements, parser.TableElement{Constraint: &list[i]})
 		}
@@ -83,7 +88,9 @@ func (m *tableMaker) inheritConstraints(elements []parser.TableElement, parent *
 
 // addInherited adds a column that a parent has too. d is the child's own definition, which has no type if the child
 // only inherits the column. The column gets the parent's default or generation expression unless it has its own.
-func (m *tableMaker) addInherited(d *parser.TableColumn, parent *engine.Column) (constraints []parser.Constraint, err error) {
+func (m *tableMaker) addInherited(
+	d *parser.TableColumn, parent *engine.Column,
+) (constraints []parser.Constraint, err error) {
 	if d.Type.Names == nil {
 		err = m.copyColumn(parent, false)
 	} else {
@@ -122,7 +129,11 @@ func RecordInheritance(session Session, stmt parser.Statement) error {
 	var links []parser.Inheritance
 	switch stmt := stmt.(type) {
 	case *parser.CreateTableStmt:
-		links = append(links, parser.Inheritance{Child: stmt.Name, Parents: stmt.Parents, Partition: stmt.Unsupported == "PARTITION OF"})
+		links = append(links, parser.Inheritance{
+			Child:     stmt.Name,
+			Parents:   stmt.Parents,
+			Partition: stmt.Unsupported == "PARTITION OF",
+		})
 	case *parser.UnsupportedStmt:
 		if stmt.Inherits != nil {
 			links = append(links, *stmt.Inherits)
@@ -158,7 +169,8 @@ func (s *executor) recordParent(link parser.Inheritance, name parser.RangeVar) e
 		return err
 	}
 	if child == nil {
-		return s.putMarker(engine.RowsMissing(parent.OID, fmt.Sprintf("its partition or child table \"%s\" was skipped", link.Child.Name)))
+		return s.putMarker(engine.RowsMissing(parent.OID, fmt.Sprintf("its partition or child table \"%s\" was skipped",
+			link.Child.Name)))
 	}
 	if err := s.putMarker(engine.HasChildrenMarker(parent.OID)); err != nil {
 		return err
@@ -196,7 +208,8 @@ func (s *executor) putMarker(marker *engine.Comment) error {
 // all its rows. It does nothing for other forms of ALTER TABLE.
 func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 	if !slices.ContainsFunc(a.Commands, func(c parser.AlterTableCmd) bool {
-		return c.Action == "RESET" && c.Name == "" && slices.Contains(c.RelOptions, parser.RelOption{Namespace: "seqd", Name: "incomplete"})
+		return c.Action == "RESET" && c.Name == "" &&
+			slices.Contains(c.RelOptions, parser.RelOption{Namespace: "seqd", Name: "incomplete"})
 	}) {
 		return nil
 	}
@@ -207,7 +220,9 @@ func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 	}
 
 	for _, marker := range []*engine.Comment{
-		engine.RowsMissing(t.OID, engine.DefaultReason), engine.HasChildrenMarker(t.OID), engine.NullColumnMarker(t.OID),
+		engine.RowsMissing(t.OID, engine.DefaultReason),
+		engine.HasChildrenMarker(t.OID),
+		engine.NullColumnMarker(t.OID),
 	} {
 		if err := s.Changes().DropMarker(marker); err != nil {
 			return err

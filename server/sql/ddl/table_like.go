@@ -25,13 +25,15 @@ func (m *tableMaker) like(l *parser.TableLike) ([]parser.Constraint, error) {
 		return nil, err
 	}
 	if found == nil {
-		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", l.Table.Qualified()).At(int(l.Table.Pos))
+		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", l.Table.Qualified()).
+			At(int(l.Table.Pos))
 	}
 
 	t, ok := found.(*engine.Table)
 	if !ok {
 		_, name := found.Where()
-		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "relation \"%s\" is invalid in LIKE clause", name).At(int(l.Table.Pos))
+		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "relation \"%s\" is invalid in LIKE clause", name).
+			At(int(l.Table.Pos))
 	}
 	if err := m.s.CheckRelationPrivilege(t.OID, acl.Select); err != nil {
 		return nil, err
@@ -59,7 +61,10 @@ func (m *tableMaker) likeColumn(t *engine.Table, n int16, parts map[string]bool)
 		if err != nil {
 			return err
 		}
-		m.generations = append(m.generations, generation{int16(len(m.table.Columns) + 1), &parser.Constraint{Expr: x, Text: c.Default.Pieces[0]}})
+		m.generations = append(m.generations, generation{
+			int16(len(m.table.Columns) + 1),
+			&parser.Constraint{Expr: x, Text: c.Default.Pieces[0]},
+		})
 	}
 
 	if c.Identity == 0 || !parts["identity"] {
@@ -102,7 +107,8 @@ func (m *tableMaker) likeColumn(t *engine.Table, n int16, parts map[string]bool)
 // type is bigint regardless of the type of q.
 func sequenceOptions(q *engine.Sequence) []parser.SeqOption {
 	p := q.Params
-	text := fmt.Sprintf("CREATE SEQUENCE s AS bigint START %d INCREMENT %d MINVALUE %d MAXVALUE %d CACHE %d", p.Start, p.Increment, p.Min, p.Max, p.Cache)
+	text := fmt.Sprintf("CREATE SEQUENCE s AS bigint START %d INCREMENT %d MINVALUE %d MAXVALUE %d CACHE %d",
+		p.Start, p.Increment, p.Min, p.Max, p.Cache)
 	if p.Cycle {
 		text += " CYCLE"
 	}
@@ -176,7 +182,12 @@ func (m *tableMaker) copyRest() error {
 				continue
 			}
 
-			err := m.s.Changes().SetComment(&engine.Comment{Class: engine.ClassRelation, OID: m.table.OID, Column: int32(n), Text: text})
+			err := m.s.Changes().SetComment(&engine.Comment{
+				Class:  engine.ClassRelation,
+				OID:    m.table.OID,
+				Column: int32(n),
+				Text:   text,
+			})
 			if err != nil {
 				return err
 			}

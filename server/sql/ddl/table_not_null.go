@@ -18,21 +18,24 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 	column, n := m.table.Column(name)
 	switch {
 	case column == nil && isSystemColumn(name):
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot add not-null constraint on system column \"%s\"", name)
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"cannot add not-null constraint on system column \"%s\"", name)
 	case column == nil:
 		return errNoColumn(name, m.table)
 	}
 
 	other := slices.IndexFunc(m.table.Columns, func(x engine.Column) bool { return x.NotNullName == c.Name })
 	if c.Name != "" && (m.table.Constraint(c.Name) != nil || (other >= 0 && other != int(n-1))) {
-		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", c.Name, m.table.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists",
+			c.Name, m.table.Name)
 	}
 
 	if check := unvalidatedNotNull(m.table, n); check != nil {
 		if c.NotValid {
 			return nil
 		}
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "incompatible NOT VALID constraint \"%s\" on relation \"%s\"", check.Name, m.table.Name).
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"incompatible NOT VALID constraint \"%s\" on relation \"%s\"", check.Name, m.table.Name).
 			WithHint("You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT.")
 	}
 
@@ -104,7 +107,8 @@ func notNullColumn(t *engine.Table, name string, defaultNames bool) int16 {
 // renameNotNull renames the NOT NULL constraint of column n. It modifies t, which must be a private copy.
 func (s *executor) renameNotNull(t *engine.Table, n int16, name string) error {
 	if t.Constraint(name) != nil || notNullColumn(t, name, false) != 0 {
-		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", name, t.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateObject,
+			"constraint \"%s\" for relation \"%s\" already exists", name, t.Name)
 	}
 	t.Columns[n-1].NotNullName = name
 	return s.Changes().Put(t)

@@ -127,7 +127,8 @@ func (a *alteration) prepareType(c *parser.AlterTableCmd) error {
 	case column == nil:
 		return errNotAlterable(c.Name, next)
 	case column.Generated && c.Expr != nil:
-		return sqlstate.New(sqlstate.InvalidColumnDefinition, "cannot specify USING when altering type of generated column").
+		return sqlstate.New(sqlstate.InvalidColumnDefinition,
+			"cannot specify USING when altering type of generated column").
 			WithDetail("Column \"%s\" is a generated column.", c.Name)
 	}
 
@@ -240,7 +241,8 @@ func (a *alteration) validateForeignKeys(t *engine.Table) error {
 		if c.Kind != engine.ConstraintForeign || c.NotValid {
 			continue
 		}
-		if (t.OID == a.oid && (!query.Validated(a.change.Old, c.OID) || slices.ContainsFunc(c.Columns, a.change.Converts))) ||
+		if (t.OID == a.oid &&
+			(!query.Validated(a.change.Old, c.OID) || slices.ContainsFunc(c.Columns, a.change.Converts))) ||
 			(c.References == a.oid && slices.ContainsFunc(c.ReferencedColumns, a.change.Converts)) {
 			keys = append(keys, c.OID)
 		}

@@ -39,7 +39,8 @@ func (s *executor) createTrigger(c *parser.CreateTriggerStmt) (string, error) {
 	next := t.Clone()
 	switch old := next.Trigger(c.Name); {
 	case s.internalTrigger(t, c.Name) && c.Replace:
-		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "trigger \"%s\" for relation \"%s\" is an internal or a child trigger", c.Name, t.Name)
+		return "", sqlstate.Errorf(sqlstate.DuplicateObject,
+			"trigger \"%s\" for relation \"%s\" is an internal or a child trigger", c.Name, t.Name)
 	case s.internalTrigger(t, c.Name), old != nil && !c.Replace:
 		return "", errTriggerExists(c.Name, t)
 	case old != nil:
@@ -80,11 +81,14 @@ func (s *executor) triggerTable(c *parser.CreateTriggerStmt) (*engine.Table, err
 	case !ok:
 		return nil, errCannotHaveTriggers(found)
 	case t.View == nil && instead:
-		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is a table", name).WithDetail("Tables cannot have INSTEAD OF triggers.")
+		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is a table", name).
+			WithDetail("Tables cannot have INSTEAD OF triggers.")
 	case t.View != nil && !instead && c.Row:
-		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is a view", name).WithDetail("Views cannot have row-level BEFORE or AFTER triggers.")
+		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is a view", name).
+			WithDetail("Views cannot have row-level BEFORE or AFTER triggers.")
 	case t.View != nil && slices.Contains(c.Events, "truncate"):
-		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is a view", name).WithDetail("Views cannot have TRUNCATE triggers.")
+		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is a view", name).
+			WithDetail("Views cannot have TRUNCATE triggers.")
 	case instead:
 		return nil, Unsupported("INSTEAD OF triggers")
 	case t.View != nil:
@@ -148,7 +152,8 @@ func (s *executor) triggerFunction(names []string) (engine.OID, error) {
 		return 0, err
 	case f != nil && s.Authority().Has(s.CurrentRole().OID, acl.Function, f.Owner, f.ACL, acl.Execute) == 0:
 		return 0, namespace.Denied("permission denied for function %s", name)
-	case f != nil && pgtypes.OID(f.Result) != pgtypes.Trigger, f == nil && pgtypes.OID(builtin.Result) != pgtypes.Trigger:
+	case f != nil && pgtypes.OID(f.Result) != pgtypes.Trigger,
+		f == nil && pgtypes.OID(builtin.Result) != pgtypes.Trigger:
 		return 0, sqlstate.Errorf(sqlstate.InvalidObjectDefinition, "function %s must return type trigger", name)
 	case f == nil && engine.OID(builtin.OID) == query.SuppressRedundantUpdates:
 		return query.SuppressRedundantUpdates, nil
@@ -193,7 +198,8 @@ func errTriggerExists(name string, t *engine.Table) error {
 // errNoTrigger returns the error for a name that is not that of a user-defined trigger.
 func (s *executor) errNoTrigger(name string, r engine.Relation) error {
 	if t, ok := r.(*engine.Table); ok && s.internalTrigger(t, name) {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support changing the internal trigger \"%s\"", name).
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd does not support changing the internal trigger \"%s\"", name).
 			WithHint("Alter or drop its constraint, or use ALTER TABLE ... DISABLE TRIGGER ALL.")
 	}
 	_, relation := r.Where()
@@ -276,8 +282,10 @@ func (s *executor) commentedTrigger(name string, on []string) (engine.Class, eng
 func (s *executor) rejectInTrigger(t *engine.Table, column int16) error {
 	for i := range t.Triggers {
 		if x := &t.Triggers[i]; x.UsesColumn(column) {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used in a trigger definition").
-				WithDetail("%s depends on column \"%s\"", s.objectName(engine.TriggerRef(t.OID, x.OID)), t.ColumnAt(column).Name)
+			return sqlstate.New(sqlstate.FeatureNotSupported,
+				"cannot alter type of a column used in a trigger definition").
+				WithDetail("%s depends on column \"%s\"",
+					s.objectName(engine.TriggerRef(t.OID, x.OID)), t.ColumnAt(column).Name)
 		}
 	}
 
@@ -317,7 +325,8 @@ func (s *executor) setTriggers(t *engine.Table, c *parser.AlterTableCmd) (err er
 func (s *executor) disabledConstraints(t *engine.Table, disable bool) (disabled []engine.OID, err error) {
 	for _, trigger := range query.Triggers(s.Database(), t) {
 		if !s.CurrentRole().Superuser {
-			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system trigger", trigger.Name())
+			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system trigger",
+				trigger.Name())
 		}
 		// The OID of a temporary constraint is meaningless to other sessions, so a shared table must not store it.
 		if oid := trigger.Constraint.OID; disable && (!engine.IsTemporary(oid) || engine.IsTemporary(t.OID)) {

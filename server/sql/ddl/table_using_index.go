@@ -17,9 +17,11 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 	case !ok:
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "index \"%s\" does not exist", c.Index).At(int(c.Pos))
 	case m.table.ConstraintOf(index.OID) != nil:
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "index \"%s\" is already associated with a constraint", c.Index).At(int(c.Pos))
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"index \"%s\" is already associated with a constraint", c.Index).At(int(c.Pos))
 	case index.Table != m.table.OID:
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "index \"%s\" does not belong to table \"%s\"", c.Index, m.table.Name).At(int(c.Pos))
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "index \"%s\" does not belong to table \"%s\"",
+			c.Index, m.table.Name).At(int(c.Pos))
 	}
 
 	if err := canBeKey(index, c); err != nil {
@@ -28,8 +30,10 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 
 	made.Kind = engine.ConstraintUnique
 	if c.Kind == parser.ConstraintPrimaryKey {
-		if slices.ContainsFunc(m.table.Constraints, func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
-			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", m.table.Name)
+		if slices.ContainsFunc(m.table.Constraints,
+			func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
+			return sqlstate.Errorf(sqlstate.InvalidTableDefinition,
+				"multiple primary keys for table \"%s\" are not allowed", m.table.Name)
 		}
 		made.Kind = engine.ConstraintPrimary
 	}
@@ -49,7 +53,8 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 	}
 
 	if made.Name != index.Name {
-		m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"%s\" to \"%s\"", index.Name, made.Name))
+		m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"%s\" to \"%s\"", index.Name, made.Name))
 		if _, taken := m.s.Database().Relation(index.Schema, made.Name); taken {
 			return engine.ErrRelationExists(made.Name)
 		}
@@ -77,7 +82,8 @@ func canBeKey(i *engine.Index, c *parser.Constraint) error {
 
 	for n, k := range i.Columns {
 		if k.Desc || k.NullsFirst || k.OpClass != "" || k.Collation != "" {
-			return sqlstate.Errorf(sqlstate.WrongObjectType, "index \"%s\" column number %d does not have default sorting behavior", i.Name, n+1).
+			return sqlstate.Errorf(sqlstate.WrongObjectType,
+				"index \"%s\" column number %d does not have default sorting behavior", i.Name, n+1).
 				WithDetail("Cannot create a primary key or unique constraint using such an index.").At(int(c.Pos))
 		}
 	}

@@ -74,8 +74,10 @@ func (s *executor) createEnum(c *parser.CreateEnumStmt) (string, error) {
 		}
 
 		if labelAt(t, name) >= 0 {
-			err := sqlstate.New(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"pg_enum_typid_label_index\"").
-				WithDetail("Key (enumtypid, enumlabel)=(%d, %s) already exists.", t.OID, name).WithRoutine(sqlstate.CheckUnique)
+			err := sqlstate.New(sqlstate.UniqueViolation,
+				"duplicate key value violates unique constraint \"pg_enum_typid_label_index\"").
+				WithDetail("Key (enumtypid, enumlabel)=(%d, %s) already exists.", t.OID, name).
+				WithRoutine(sqlstate.CheckUnique)
 			err.Schema = "pg_catalog"
 			err.Table = "pg_enum"
 			err.Constraint = "pg_enum_typid_label_index"
@@ -98,7 +100,8 @@ func checkLabel(name string) error {
 	if len(name) <= maxName {
 		return nil
 	}
-	return sqlstate.Errorf(sqlstate.InvalidName, "invalid enum label \"%s\"", name).WithDetail("Labels must be %d bytes or less.", maxName)
+	return sqlstate.Errorf(sqlstate.InvalidName, "invalid enum label \"%s\"", name).
+		WithDetail("Labels must be %d bytes or less.", maxName)
 }
 
 func labelAt(t *engine.Type, name string) int {
@@ -133,7 +136,9 @@ func (s *executor) typeNamed(name parser.RangeVar, object parser.ObjectType) (*e
 }
 
 // typeToChange finds and locks a type that the session's role may change.
-func (s *executor) typeToChange(name parser.RangeVar, object parser.ObjectType, mode engine.LockModes) (tag string, t *engine.Type, err error) {
+func (s *executor) typeToChange(
+	name parser.RangeVar, object parser.ObjectType, mode engine.LockModes,
+) (tag string, t *engine.Type, err error) {
 	tag = "ALTER " + strings.ToUpper(string(object))
 	if err := s.CheckWritable(tag); err != nil {
 		return "", nil, err
@@ -305,7 +310,8 @@ func (s *executor) setTypeSchema(a *parser.AlterObjectSchemaStmt) (string, error
 		return tag, err
 	}
 	if s.freeTypeName(schema.OID, t.Name) != nil {
-		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "type \"%s\" already exists in schema \"%s\"", t.Name, schema.Name)
+		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "type \"%s\" already exists in schema \"%s\"",
+			t.Name, schema.Name)
 	}
 
 	next := *t

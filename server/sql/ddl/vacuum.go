@@ -27,7 +27,8 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 
 	for _, r := range stmt.Relations {
 		if r.Columns != nil && !stmt.Analyze && !options["analyze"] {
-			return "", sqlstate.New(sqlstate.FeatureNotSupported, "ANALYZE option must be specified when a column list is provided")
+			return "", sqlstate.New(sqlstate.FeatureNotSupported,
+				"ANALYZE option must be specified when a column list is provided")
 		}
 	}
 
@@ -38,13 +39,15 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 	}
 
 	if options["full"] && options["disable_page_skipping"] {
-		return "", sqlstate.New(sqlstate.FeatureNotSupported, "VACUUM option DISABLE_PAGE_SKIPPING cannot be used with FULL")
+		return "", sqlstate.New(sqlstate.FeatureNotSupported,
+			"VACUUM option DISABLE_PAGE_SKIPPING cannot be used with FULL")
 	}
 	if process, given := options["process_toast"]; options["full"] && given && !process {
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "PROCESS_TOAST required with VACUUM FULL")
 	}
 	if options["only_database_stats"] && len(stmt.Relations) > 0 {
-		return "", sqlstate.New(sqlstate.FeatureNotSupported, "ONLY_DATABASE_STATS cannot be specified with a list of tables")
+		return "", sqlstate.New(sqlstate.FeatureNotSupported,
+			"ONLY_DATABASE_STATS cannot be specified with a list of tables")
 	}
 
 	var found []engine.Relation
@@ -70,7 +73,8 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 	}
 
 	return tag, s.rebuildTables(tag, func(t *engine.Table) bool {
-		return found == nil || slices.ContainsFunc(found, func(r engine.Relation) bool { return r != nil && r.Key() == t.Key() })
+		return found == nil ||
+			slices.ContainsFunc(found, func(r engine.Relation) bool { return r != nil && r.Key() == t.Key() })
 	})
 }
 
@@ -109,10 +113,12 @@ func (s *executor) vacuumOne(r engine.Relation, columns []string, what string) e
 	seen := map[string]bool{}
 	for _, column := range columns {
 		if c, _ := t.Column(column); c == nil {
-			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, name)
+			return sqlstate.Errorf(sqlstate.UndefinedColumn,
+				"column \"%s\" of relation \"%s\" does not exist", column, name)
 		}
 		if seen[column] {
-			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" appears more than once", column, name)
+			return sqlstate.Errorf(sqlstate.DuplicateColumn,
+				"column \"%s\" of relation \"%s\" appears more than once", column, name)
 		}
 		seen[column] = true
 	}
@@ -136,7 +142,8 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 				return nil, sqlstate.New(sqlstate.SyntaxError, "buffer_usage_limit requires a parameter")
 			}
 			continue
-		case "analyze", "freeze", "full", "disable_page_skipping", "index_cleanup", "process_toast", "truncate", "parallel",
+		case "analyze", "freeze", "full", "disable_page_skipping", "index_cleanup",
+			"process_toast", "truncate", "parallel",
 			"process_main", "skip_database_stats", "only_database_stats":
 			if !stmt.Analyze {
 				break
@@ -148,7 +155,8 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 
 		if name == "parallel" {
 			if o.Value == "" {
-				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "parallel option requires a value between 0 and %d", maxParallelWorkers).At(int(o.Pos))
+				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "parallel option requires a value between 0 and %d",
+					maxParallelWorkers).At(int(o.Pos))
 			}
 
 			var err error
@@ -156,7 +164,8 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 				return nil, sqlstate.New(sqlstate.SyntaxError, "parallel requires an integer value")
 			}
 			if parallel < 0 || parallel > maxParallelWorkers {
-				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "parallel workers for vacuum must be between 0 and %d", maxParallelWorkers).At(int(o.Pos))
+				return nil, sqlstate.Errorf(sqlstate.SyntaxError,
+					"parallel workers for vacuum must be between 0 and %d", maxParallelWorkers).At(int(o.Pos))
 			}
 
 			continue

@@ -28,7 +28,8 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	}
 
 	persistence := c.Persistence
-	if persistence == parser.Permanent && slices.ContainsFunc(t.View.Uses, func(u engine.Use) bool { return engine.IsTemporary(u.OID) }) {
+	if persistence == parser.Permanent &&
+		slices.ContainsFunc(t.View.Uses, func(u engine.Use) bool { return engine.IsTemporary(u.OID) }) {
 		persistence = parser.Temporary
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "view \"%s\" will be a temporary view", t.Name))
 	}
@@ -60,7 +61,8 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 // defineView returns a view with its query and columns. It does not add the view to the catalog.
 func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	if c.Query == nil {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the syntax used in view \"%s\"", c.Name.Name)
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd does not support the syntax used in view \"%s\"", c.Name.Name)
 	}
 
 	t = &engine.Table{Name: c.Name.Name, Owner: s.CurrentRole().OID}
@@ -93,7 +95,8 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 			column.Name = c.Columns[i]
 		}
 		if typ := pgtypes.OID(column.Type); pgtypes.IsPseudo(typ) {
-			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column.Name, pgtypes.Format(typ))
+			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s",
+				column.Name, pgtypes.Format(typ))
 		}
 	}
 
@@ -110,7 +113,8 @@ func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
 	// remain.
 	found, _ := s.LookUpRelation(c.Name)
 	old, ok := found.(*engine.Table)
-	if !ok || !c.Replace || old.View == nil || !strings.HasPrefix(old.View.Query, "SELECT\n    NULL::") || s.mustOwnRelation(old) != nil {
+	if !ok || !c.Replace || old.View == nil || !strings.HasPrefix(old.View.Query, "SELECT\n    NULL::") ||
+		s.mustOwnRelation(old) != nil {
 		return Skipped, nil
 	}
 
@@ -172,19 +176,22 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 	for i := range next.Columns {
 		switch was, is := &next.Columns[i], &t.Columns[i]; {
 		case was.Name != is.Name:
-			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
+			return sqlstate.Errorf(sqlstate.InvalidTableDefinition,
+				"cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
 		case (is.Domain == 0 || was.Domain == 0) && was.Type == is.Type &&
 			(was.Typmod == is.Typmod || (was.Typmod < 0 && is.Domain != 0)):
 			// Earlier releases determined the domain of a view's column differently, and so lost its modifier.
 		case shownType(was) != shownType(is):
-			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s",
+			return sqlstate.Errorf(sqlstate.InvalidTableDefinition,
+				"cannot change data type of view column \"%s\" from %s to %s",
 				was.Name, shownType(was), shownType(is))
 		}
 	}
 
 	if name := repeatedColumn(t); name != "" {
-		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", name, t.Name)
+		return sqlstate.Errorf(sqlstate.DuplicateColumn,
+			"column \"%s\" of relation \"%s\" already exists", name, t.Name)
 	}
 
 	t.View.Rule = next.View.Rule
@@ -202,7 +209,9 @@ func shownType(c *engine.Column) string {
 
 func withoutOptions(have []engine.Parameter, named []parser.RelOption) []engine.Parameter {
 	return slices.DeleteFunc(slices.Clone(have), func(p engine.Parameter) bool {
-		return slices.ContainsFunc(named, func(o parser.RelOption) bool { return o.Namespace == "" && o.Name == p.Name })
+		return slices.ContainsFunc(named, func(o parser.RelOption) bool {
+			return o.Namespace == "" && o.Name == p.Name
+		})
 	})
 }
 
@@ -272,7 +281,8 @@ func (s *executor) rejectViewed(t *engine.Table, column int16) (err error) {
 	s.Database().ViewsOn(t.OID, func(above *engine.Table) bool {
 		if above.View.Needs(engine.TableRef(t.OID, column)) {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-				WithDetail("rule _RETURN on view %s depends on column \"%s\"", s.DisplayName(above), t.Columns[column-1].Name)
+				WithDetail("rule _RETURN on view %s depends on column \"%s\"",
+					s.DisplayName(above), t.Columns[column-1].Name)
 		}
 		return err == nil
 	})

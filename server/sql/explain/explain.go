@@ -21,7 +21,11 @@ import (
 // plan returns the root of the explained statement's plan, or nil for a utility statement. Its argument is true for
 // the form of EXPLAIN from which drivers infer nullability (see query.Plan.ShowNullExtension). start is called only for
 // ANALYZE. It starts that plan and returns its rows, or nil if the statement has finished without returning any.
-func Run(stmt *parser.ExplainStmt, plan func(nullability bool) (*query.PlanNode, error), start func() (query.Rows, error)) ([]string, error) {
+func Run(
+	stmt *parser.ExplainStmt,
+	plan func(nullability bool) (*query.PlanNode, error),
+	start func() (query.Rows, error),
+) ([]string, error) {
 	o, err := readOptions(stmt.Options)
 	if err != nil {
 		return nil, err
@@ -40,7 +44,8 @@ func Run(stmt *parser.ExplainStmt, plan func(nullability bool) (*query.PlanNode,
 
 	switch stmt.Query.(type) {
 	case *parser.ExecuteStmt, *parser.DeclareCursorStmt:
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support EXPLAIN ANALYZE for EXECUTE or DECLARE statements").
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"seqd does not support EXPLAIN ANALYZE for EXECUTE or DECLARE statements").
 			WithHint("Run EXPLAIN ANALYZE on the underlying query instead.")
 	}
 
@@ -115,11 +120,13 @@ func readOptions(list []parser.ExplainOption) (*options, error) {
 			case "":
 				return o, sqlstate.New(sqlstate.SyntaxError, "format requires a parameter")
 			default:
-				return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized value for EXPLAIN option \"format\": \"%s\"", e.Value).At(int(e.Pos))
+				return o, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+					"unrecognized value for EXPLAIN option \"format\": \"%s\"", e.Value).At(int(e.Pos))
 			}
 
 		case "generic_plan", "memory", "serialize":
-			return o, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the EXPLAIN option %s", strings.ToUpper(name)).
+			return o, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the EXPLAIN option %s",
+				strings.ToUpper(name)).
 				WithHint("Omit the option.").At(int(e.Pos))
 
 		default:
@@ -129,7 +136,8 @@ func readOptions(list []parser.ExplainOption) (*options, error) {
 
 	for _, needs := range []string{"wal", "timing"} {
 		if on[needs] && !on["analyze"] {
-			return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "EXPLAIN option %s requires ANALYZE", strings.ToUpper(needs))
+			return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "EXPLAIN option %s requires ANALYZE",
+				strings.ToUpper(needs))
 		}
 	}
 

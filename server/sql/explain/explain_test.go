@@ -64,7 +64,11 @@ func (s *statement) explain(t *testing.T, sql string) (out string, err error) {
 }
 
 func limit() *query.PlanNode {
-	scan := &query.PlanNode{Type: "Seq Scan", Text: "Seq Scan on t", Details: []query.Detail{{Key: "Filter", Text: `("a&b" < 1)`}}}
+	scan := &query.PlanNode{
+		Type:    "Seq Scan",
+		Text:    "Seq Scan on t",
+		Details: []query.Detail{{Key: "Filter", Text: `("a&b" < 1)`}},
+	}
 	return &query.PlanNode{Type: "Limit", Text: "Limit", Children: []*query.PlanNode{scan}}
 }
 
@@ -73,7 +77,8 @@ func TestOnlyAnalyzeRunsTheStatement(t *testing.T) {
 	for options, want := range map[string]string{
 		"SUMMARY":                          "Limit" + below + "\nPlanning Time: 2.000 ms",
 		"ANALYZE, TIMING off, SUMMARY off": "Limit (actual rows=3 loops=1)" + below,
-		"ANALYZE":                          "Limit (actual time=1.000..4.000 rows=3 loops=1)" + below + "\nPlanning Time: 2.000 ms\nExecution Time: 4.000 ms",
+		"ANALYZE": "Limit (actual time=1.000..4.000 rows=3 loops=1)" + below +
+			"\nPlanning Time: 2.000 ms\nExecution Time: 4.000 ms",
 	} {
 		s := &statement{node: limit(), rows: 3}
 		if got, err := s.explain(t, "EXPLAIN (COSTS off, "+options+") TABLE t"); got != want || err != nil {

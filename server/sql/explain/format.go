@@ -61,15 +61,20 @@ func (o *options) properties(n *query.PlanNode, x *report) []property {
 	}
 
 	if o.costs {
-		list = append(list, property{key: "Startup Cost", raw: fmt.Sprintf("%.2f", n.Start)}, property{key: "Total Cost", raw: fmt.Sprintf("%.2f", n.Total)},
-			property{key: "Plan Rows", raw: fmt.Sprintf("%.0f", n.Rows)}, property{key: "Plan Width", raw: fmt.Sprint(n.Width)})
+		list = append(list, property{key: "Startup Cost", raw: fmt.Sprintf("%.2f", n.Start)}, property{
+			key: "Total Cost",
+			raw: fmt.Sprintf("%.2f", n.Total),
+		}, property{key: "Plan Rows", raw: fmt.Sprintf("%.0f", n.Rows)},
+			property{key: "Plan Width", raw: fmt.Sprint(n.Width)})
 	}
 
 	if o.analyze && n == x.node {
 		if o.timing {
-			list = append(list, property{key: "Actual Startup Time", raw: x.first}, property{key: "Actual Total Time", raw: x.total})
+			list = append(list, property{key: "Actual Startup Time", raw: x.first},
+				property{key: "Actual Total Time", raw: x.total})
 		}
-		list = append(list, property{key: "Actual Rows", raw: fmt.Sprint(x.rows)}, property{key: "Actual Loops", raw: "1"})
+		list = append(list, property{key: "Actual Rows", raw: fmt.Sprint(x.rows)},
+			property{key: "Actual Loops", raw: "1"})
 	}
 
 	if o.verbose && n.Output != nil {

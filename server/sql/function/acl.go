@@ -44,7 +44,8 @@ func itemHolds(s Session, item, part string) (bool, error) {
 		return false, err
 	}
 	b, err := namespace.ParseACLItem(s, part)
-	return err == nil && a.Grantee == b.Grantee && a.Grantor == b.Grantor && a.Granted&b.Granted == b.Granted && a.Option&b.Option == b.Option, err
+	return err == nil && a.Grantee == b.Grantee && a.Grantor == b.Grantor &&
+		a.Granted&b.Granted == b.Granted && a.Option&b.Option == b.Option, err
 }
 
 // aclExplode implements aclexplode. It returns a row for each privilege of each item.
@@ -58,8 +59,12 @@ func aclExplode(s Session, c *Call, a []Value) (Set, error) {
 		}
 
 		item.Granted.Each(func(p acl.Privileges) bool {
-			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewInt(int64(item.Grantor)), pgtypes.NewInt(int64(item.Grantee)),
-				pgtypes.NewText(p.Name()), pgtypes.NewBool(item.Option&p != 0)}))
+			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{
+				pgtypes.NewInt(int64(item.Grantor)),
+				pgtypes.NewInt(int64(item.Grantee)),
+				pgtypes.NewText(p.Name()),
+				pgtypes.NewBool(item.Option&p != 0),
+			}))
 			return true
 		})
 	}
@@ -81,7 +86,8 @@ func makeACLItem(s Session, _ *Call, a []Value) (Value, error) {
 	item := acl.Item{Grantee: engine.OID(a[0].OID()), Grantor: engine.OID(a[1].OID())}
 	p, ok := acl.ParsePrivilege(strings.ToUpper(a[2].Text()))
 	if !ok {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized privilege type: "%s"`, a[2].Text())
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			`unrecognized privilege type: "%s"`, a[2].Text())
 	}
 
 	item.Granted = p

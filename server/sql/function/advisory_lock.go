@@ -35,7 +35,12 @@ func init() {
 
 	for _, arguments := range []string{"int8", "int4"} {
 		for _, shared := range []string{"", "shared_"} {
-			for _, name := range []string{"pg_advisory_lock_", "pg_advisory_xact_lock_", "pg_try_advisory_lock_", "pg_try_advisory_xact_lock_"} {
+			for _, name := range []string{
+				"pg_advisory_lock_",
+				"pg_advisory_xact_lock_",
+				"pg_try_advisory_lock_",
+				"pg_try_advisory_xact_lock_",
+			} {
 				list[name+shared+arguments] = advisoryLock(AdvisoryRequest{
 					Shared:      shared != "",
 					Try:         strings.Contains(name, "try"),
@@ -76,7 +81,8 @@ func advisoryUnlock(shared bool) Func {
 	return func(s Session, _ *Call, a []Value) (Value, error) {
 		held := s.AdvisoryLocks().UnlockAdvisory(advisoryTag(s, a), shared)
 		if !held {
-			s.Notice(sqlstate.Warningf(sqlstate.Warning, "you don't own a lock of type %s", engine.ShareOrExclusive(!shared)))
+			s.Notice(sqlstate.Warningf(sqlstate.Warning, "you don't own a lock of type %s",
+				engine.ShareOrExclusive(!shared)))
 		}
 		return pgtypes.NewBool(held), nil
 	}

@@ -218,7 +218,8 @@ func AccumulateArrays(elem pgtypes.OID, parts []Value) (Value, error) {
 		case i == 0 && len(p.Array().Dims) == 0:
 			return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot accumulate empty arrays")
 		case !equalDims(p.Array().Dims, parts[0].Array().Dims):
-			return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot accumulate arrays of different dimensionality")
+			return Value{}, sqlstate.New(sqlstate.ArraySubscriptError,
+				"cannot accumulate arrays of different dimensionality")
 		}
 	}
 
@@ -238,7 +239,8 @@ func StackedSize(parts []Value) (bytes int) {
 // StackArrays combines arrays of identical dimensions into an array with one more dimension.
 func StackArrays(elem pgtypes.OID, parts []Value) (Value, error) {
 	out := &pgtypes.Array{Elem: elem}
-	mismatch := sqlstate.New(sqlstate.ArraySubscriptError, "multidimensional arrays must have array expressions with matching dimensions")
+	mismatch := sqlstate.New(sqlstate.ArraySubscriptError,
+		"multidimensional arrays must have array expressions with matching dimensions")
 	var dims []pgtypes.Dim
 	count := 0
 	for _, p := range parts {

@@ -95,16 +95,20 @@ var regressions = map[string]func(m *scalar.Moments) (float64, bool){
 	"regr_avgy":  func(m *scalar.Moments) (float64, bool) { return m.Y / m.N, true },
 	"covar_pop":  func(m *scalar.Moments) (float64, bool) { return m.XY / m.N, true },
 	"covar_samp": func(m *scalar.Moments) (float64, bool) { return m.XY / (m.N - 1), m.N >= 2 },
-	"corr":       func(m *scalar.Moments) (float64, bool) { return m.XY / math.Sqrt(m.XX*m.YY), m.XX != 0 && m.YY != 0 },
+	"corr": func(m *scalar.Moments) (float64, bool) {
+		return m.XY / math.Sqrt(m.XX*m.YY), m.XX != 0 && m.YY != 0
+	},
 	"regr_r2": func(m *scalar.Moments) (float64, bool) {
 		if m.YY == 0 {
 			return 1, m.XX != 0
 		}
 		return float64(m.XY*m.XY) / float64(m.XX*m.YY), m.XX != 0
 	},
-	"regr_slope":     func(m *scalar.Moments) (float64, bool) { return m.XY / m.XX, m.XX != 0 },
-	"regr_intercept": func(m *scalar.Moments) (float64, bool) { return (m.Y - float64(m.X*m.XY)/m.XX) / m.N, m.XX != 0 },
-	"regr_count":     nil,
+	"regr_slope": func(m *scalar.Moments) (float64, bool) { return m.XY / m.XX, m.XX != 0 },
+	"regr_intercept": func(m *scalar.Moments) (float64, bool) {
+		return (m.Y - float64(m.X*m.XY)/m.XX) / m.N, m.XX != 0
+	},
+	"regr_count": nil,
 }
 
 type regressionAcc struct {

@@ -135,7 +135,8 @@ func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 
 	out := &pgtypes.Array{Elem: x.Elem, Elems: meter.Concat(s.Meter(), x.Elems, y.Elems)}
 	incompatible := func(detail string) (Value, error) {
-		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot concatenate incompatible arrays").WithDetail("%s", detail)
+		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot concatenate incompatible arrays").
+			WithDetail("%s", detail)
 	}
 
 	xd := x.Dims
@@ -151,7 +152,8 @@ func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 	case len(yd) == len(xd)+1 && sameLengths(yd[1:], xd):
 		out.Dims = append([]pgtypes.Dim{{Len: yd[0].Len + 1, Lower: yd[0].Lower}}, yd[1:]...)
 	default:
-		return incompatible(fmt.Sprintf("Arrays of %d and %d dimensions are not compatible for concatenation.", len(xd), len(yd)))
+		return incompatible(fmt.Sprintf("Arrays of %d and %d dimensions are not compatible for concatenation.",
+			len(xd), len(yd)))
 	}
 
 	return pgtypes.NewArray(out), nil
@@ -257,14 +259,19 @@ func trimArray(_ Session, _ *Call, a []Value) (Value, error) {
 		size = int64(arr.Dims[0].Len)
 	}
 	if n < 0 || n > size {
-		return Value{}, sqlstate.Errorf(sqlstate.ArraySubscriptError, "number of elements to trim must be between 0 and %d", size)
+		return Value{}, sqlstate.Errorf(sqlstate.ArraySubscriptError,
+			"number of elements to trim must be between 0 and %d", size)
 	}
 	if n == size {
 		return pgtypes.NewArray(&pgtypes.Array{Elem: arr.Elem}), nil
 	}
 
 	each := int64(len(arr.Elems)) / size
-	out := &pgtypes.Array{Elem: arr.Elem, Dims: append([]pgtypes.Dim(nil), arr.Dims...), Elems: arr.Elems[:each*(size-n)]}
+	out := &pgtypes.Array{
+		Elem:  arr.Elem,
+		Dims:  append([]pgtypes.Dim(nil), arr.Dims...),
+		Elems: arr.Elems[:each*(size-n)],
+	}
 	out.Dims[0] = pgtypes.Dim{Len: int32(size - n), Lower: 1}
 	return pgtypes.NewArray(out), nil
 }
@@ -277,7 +284,8 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 
 	for _, list := range a[1:] {
 		if list.IsNull() {
-			return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "dimension array or low bound array cannot be null")
+			return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed,
+				"dimension array or low bound array cannot be null")
 		}
 	}
 
@@ -309,10 +317,12 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 
 		total *= n.Int()
 		if n.Int() < 0 || total > pgtypes.MaxArraySize {
-			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", pgtypes.MaxArraySize)
+			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+				"array size exceeds the maximum allowed (%d)", pgtypes.MaxArraySize)
 		}
 		if int64(d.Lower)+n.Int() > math.MaxInt32 {
-			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array lower bound is too large: %d", d.Lower)
+			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+				"array lower bound is too large: %d", d.Lower)
 		}
 
 		out.Dims = append(out.Dims, d)

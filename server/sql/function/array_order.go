@@ -82,7 +82,8 @@ func arraySample(s Session, _ *Call, a []Value) (Value, error) {
 	order := firstDimension(s.Meter(), a[0].Array())
 	n := int(a[1].Int())
 	if n < 0 || n > len(order) {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "sample size must be between 0 and %d", len(order))
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"sample size must be between 0 and %d", len(order))
 	}
 
 	out := reordered(s.Meter(), a[0].Array(), sample(s.Meter(), order, n))
@@ -122,6 +123,8 @@ func arraySort(s Session, _ *Call, a []Value) (Value, error) {
 		return pgtypes.CompareMetered(m, in.Elem, x, y)
 	}
 
-	slices.SortStableFunc(order, func(i, k int) int { return direction * slices.CompareFunc(subarray(in, i), subarray(in, k), compare) })
+	slices.SortStableFunc(order, func(i, k int) int {
+		return direction * slices.CompareFunc(subarray(in, i), subarray(in, k), compare)
+	})
 	return reordered(s.Meter(), in, order), nil
 }

@@ -65,7 +65,8 @@ func valueSize(m *meter.Meter, typ pgtypes.OID, v Value) (int, error) {
 	case typ == pgtypes.JSONB:
 		return jsonbSize(m, treeB(m, v), longHeader, true), nil
 	case !ok || t.Category == 'P':
-		return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support pg_column_size for type %s", pgtypes.Format(typ))
+		return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support pg_column_size for type %s",
+			pgtypes.Format(typ))
 	}
 
 	switch typ {

@@ -31,9 +31,14 @@ func init() {
 		"pg_get_constraintdef":     constraintDefinition,
 		"pg_get_constraintdef_ext": constraintDefinition,
 
-		"pg_get_function_result":             orUser(functionText(functionResult), userResult),
-		"pg_get_function_arguments":          orUser(functionText(func(f *builtin.Function) (string, bool) { return functionArguments(f, true), true }), userArguments),
-		"pg_get_function_identity_arguments": orUser(functionText(func(f *builtin.Function) (string, bool) { return functionArguments(f, false), true }), userIdentityArguments),
+		"pg_get_function_result": orUser(functionText(functionResult), userResult),
+		"pg_get_function_arguments": orUser(functionText(func(f *builtin.Function) (string, bool) {
+			return functionArguments(f, true), true
+		}), userArguments),
+		"pg_get_function_identity_arguments": orUser(functionText(func(f *builtin.Function) (string, bool) {
+			return functionArguments(f, false), true
+		}),
+			userIdentityArguments),
 		"pg_get_function_sqlbody": withStandardBody(functionText(func(f *builtin.Function) (string, bool) {
 			return f.Body, strings.HasPrefix(f.Body, "RETURN") || strings.HasPrefix(f.Body, "BEGIN")
 		}), noHeader, ""),
@@ -46,12 +51,14 @@ func init() {
 		"pg_get_statisticsobjdef":             noText,
 		"pg_get_statisticsobjdef_columns":     noText,
 		"pg_get_statisticsobjdef_expressions": noText,
-		"pg_tablespace_location":              func(Session, *Call, []Value) (Value, error) { return pgtypes.NewText(""), nil },
-		"pg_encoding_max_length_sql":          encodingLength,
-		"PG_encoding_to_char":                 encodingName,
-		"PG_char_to_encoding":                 encodingNumber,
-		"pg_relation_filenode":                fileNode,
-		"pg_partition_root":                   noText,
+		"pg_tablespace_location": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewText(""), nil
+		},
+		"pg_encoding_max_length_sql": encodingLength,
+		"PG_encoding_to_char":        encodingName,
+		"PG_char_to_encoding":        encodingNumber,
+		"pg_relation_filenode":       fileNode,
+		"pg_partition_root":          noText,
 	})
 
 	registerAnySize(map[string]Func{"pg_collation_for": collationFor})
@@ -266,7 +273,8 @@ func clientEncoding(s Session, _ *Call, _ []Value) (Value, error) {
 func collationFor(_ Session, c *Call, a []Value) (Value, error) {
 	t := c.Args[0]
 	if typ, ok := pgtypes.TypeByOID(t); !ok || typ.Category != 'S' {
-		return Value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(t))
+		return Value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
+			pgtypes.Format(t))
 	}
 	if t == pgtypes.Name {
 		return pgtypes.NewText(`"C"`), nil

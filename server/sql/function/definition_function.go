@@ -10,7 +10,8 @@ import (
 
 func init() {
 	register(map[string]Func{
-		"pg_get_functiondef": withStandardBody(orUser(functionText(functionDefinition), userDefinition), userHeader, "\n"),
+		"pg_get_functiondef": withStandardBody(orUser(functionText(functionDefinition), userDefinition),
+			userHeader, "\n"),
 		"pg_relation_is_publishable": func(_ Session, _ *Call, a []Value) (Value, error) {
 			return pgtypes.NewBool(a[0].OID() >= 16384), nil
 		},
@@ -26,7 +27,8 @@ func functionDefinition(fn *builtin.Function) (string, bool) {
 
 	col := func(name string) pgtypes.Value { return row[r.ColumnAt(name)] }
 	var b strings.Builder
-	b.WriteString("CREATE OR REPLACE FUNCTION " + parser.QuoteIdent(fn.Schema) + "." + parser.QuoteIdent(fn.Name) + "(" + functionArguments(fn, true) + ")\n")
+	b.WriteString("CREATE OR REPLACE FUNCTION " + parser.QuoteIdent(fn.Schema) + "." +
+		parser.QuoteIdent(fn.Name) + "(" + functionArguments(fn, true) + ")\n")
 	result, _ := functionResult(fn)
 	_, lang := builtin.Row("pg_language", "oid", col("prolang").OID())
 	b.WriteString(" RETURNS " + result + "\n LANGUAGE " + parser.QuoteIdent(lang[1].Text()) + "\n")

@@ -68,7 +68,8 @@ func tableIndexDefinition(s Session, ix *engine.Index, column int64, pretty bool
 		def += "UNIQUE "
 	}
 
-	def += "INDEX " + parser.QuoteIdent(ix.Name) + " ON " + table + " USING " + ix.Method + " (" + strings.Join(cols, ", ") + ")"
+	def += "INDEX " + parser.QuoteIdent(ix.Name) + " ON " + table +
+		" USING " + ix.Method + " (" + strings.Join(cols, ", ") + ")"
 	if len(ix.Include) > 0 {
 		def += " INCLUDE (" + columnList(t, ix.Include) + ")"
 	}

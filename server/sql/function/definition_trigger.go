@@ -13,7 +13,10 @@ import (
 )
 
 var triggerEvents = map[int64]string{
-	syscat.OnInsert: "INSERT", syscat.OnDelete: "DELETE", syscat.OnUpdate: "UPDATE", syscat.OnInsert | syscat.OnUpdate: "INSERT OR UPDATE",
+	syscat.OnInsert:                   "INSERT",
+	syscat.OnDelete:                   "DELETE",
+	syscat.OnUpdate:                   "UPDATE",
+	syscat.OnInsert | syscat.OnUpdate: "INSERT OR UPDATE",
 }
 
 // triggerDefinition implements pg_get_triggerdef.
@@ -40,8 +43,10 @@ func triggerDefinition(s Session, call *Call, a []Value) (Value, error) {
 	}
 
 	procs, proc := builtin.Row("pg_proc", "oid", uint32(t.Function))
-	return pgtypes.NewText(fmt.Sprintf("CREATE CONSTRAINT TRIGGER %s AFTER %s ON %s %s FOR EACH ROW EXECUTE FUNCTION %s()",
-		parser.QuoteIdent(t.Name()), triggerEvents[t.Events], table, timing, parser.QuoteIdent(proc[procs.ColumnAt("proname")].Text()))), nil
+	return pgtypes.NewText(fmt.Sprintf(
+		"CREATE CONSTRAINT TRIGGER %s AFTER %s ON %s %s FOR EACH ROW EXECUTE FUNCTION %s()",
+		parser.QuoteIdent(t.Name()), triggerEvents[t.Events], table, timing,
+		parser.QuoteIdent(proc[procs.ColumnAt("proname")].Text()))), nil
 }
 
 // triggerTable returns the name of a trigger's table. Only the pretty form can omit the schema.
@@ -101,7 +106,8 @@ func userTriggerDefinition(s Session, t *engine.Table, x *engine.Trigger, pretty
 		function = parser.QuoteIdent(fn.Name)
 	}
 
-	return fmt.Sprintf("CREATE TRIGGER %s %s %s ON %s FOR EACH %s EXECUTE FUNCTION %s(%s)", parser.QuoteIdent(x.Name), timing,
+	return fmt.Sprintf("CREATE TRIGGER %s %s %s ON %s FOR EACH %s EXECUTE FUNCTION %s(%s)",
+		parser.QuoteIdent(x.Name), timing,
 		strings.Join(events, " OR "), triggerTable(s, t, pretty), level, function, strings.Join(args, ", "))
 }
 

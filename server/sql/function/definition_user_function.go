@@ -96,7 +96,8 @@ func userHeader(s Session, f *engine.Function) string {
 	}
 
 	var b strings.Builder
-	b.WriteString("CREATE OR REPLACE " + strings.ToUpper(f.Noun()) + " " + name + "(" + userParameters(s, f, false, true) + ")\n")
+	b.WriteString("CREATE OR REPLACE " + strings.ToUpper(f.Noun()) + " " + name + "(" +
+		userParameters(s, f, false, true) + ")\n")
 	if result, ok := userResult(s, f); ok {
 		b.WriteString(" RETURNS " + result + "\n")
 	}
@@ -196,7 +197,9 @@ func withStandardBody(other Func, header func(Session, *engine.Function) string,
 			return Value{}, err
 		}
 
-		return orUser(other, func(Session, *engine.Function) (string, bool) { return header(s, f) + body + end, true })(s, c, a)
+		return orUser(other, func(Session, *engine.Function) (string, bool) {
+			return header(s, f) + body + end, true
+		})(s, c, a)
 	}
 }
 

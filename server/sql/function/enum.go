@@ -36,7 +36,8 @@ func enumEnd(which func([]Value) Value) Func {
 	return func(s Session, c *Call, _ []Value) (Value, error) {
 		list, err := enumValues(s, c)
 		if err == nil && len(list) == 0 {
-			err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "enum %s contains no values", pgtypes.Format(c.Args[0]))
+			err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "enum %s contains no values",
+				pgtypes.Format(c.Args[0]))
 		}
 		if err != nil {
 			return Value{}, err
@@ -66,7 +67,8 @@ func enumRange(s Session, c *Call, a []Value) (Value, error) {
 
 	var within []Value
 	for _, v := range list {
-		if len(a) == 2 && ((!a[0].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[0]) < 0) || (!a[1].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[1]) > 0)) {
+		if len(a) == 2 && ((!a[0].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[0]) < 0) ||
+			(!a[1].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[1]) > 0)) {
 			continue
 		}
 		within = append(within, v)

@@ -195,7 +195,9 @@ func FindUnicode(fn *builtin.Function) *Implementation {
 
 	impl := *ascii
 	if ascii.Metered != nil {
-		impl.Metered = func(m *meter.Meter, a []Value) (Value, error) { return ascii.Metered(m, scalar.UnicodePattern(a)) }
+		impl.Metered = func(m *meter.Meter, a []Value) (Value, error) {
+			return ascii.Metered(m, scalar.UnicodePattern(a))
+		}
 	}
 	if ascii.Set != nil {
 		impl.Set = func(s Session, c *Call, a []Value) (Set, error) { return ascii.Set(s, c, scalar.UnicodePattern(a)) }

@@ -71,10 +71,15 @@ func identify(s Session, class uint32, oid engine.OID, part int64) (identity, er
 			return identity{kind: "constraint"}, nil
 		}
 		of := identifyRelation(s, t.OID, 0)
-		return identity{kind: "table constraint", schema: of.schema, full: parser.QuoteIdent(constraint.Name) + " on " + of.full}, nil
+		return identity{
+			kind:   "table constraint",
+			schema: of.schema,
+			full:   parser.QuoteIdent(constraint.Name) + " on " + of.full,
+		}, nil
 	}
 
-	return identity{}, sqlstate.Errorf(sqlstate.FeatureNotSupported, "pg_identify_object is not supported for objects in the system catalog with OID %d", class)
+	return identity{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+		"pg_identify_object is not supported for objects in the system catalog with OID %d", class)
 }
 
 // named identifies an object by its name alone. An empty name means that the object does not exist.
@@ -132,7 +137,10 @@ func identifyFunction(s Session, oid engine.OID) identity {
 		}
 	}
 
-	return identity{kind: kind, full: parser.QuoteIdent(name) + "(" + strings.Join(types, ",") + ")"}.in(parser.QuoteIdent(schema))
+	return identity{
+		kind: kind,
+		full: parser.QuoteIdent(name) + "(" + strings.Join(types, ",") + ")",
+	}.in(parser.QuoteIdent(schema))
 }
 
 // withoutPath is a session in which every name needs its schema.

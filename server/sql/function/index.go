@@ -109,7 +109,10 @@ func (ix indexShape) columnProperty(column int64, property string) Value {
 		return pgtypes.NewBool(is && ix.method == "btree")
 	}
 
-	return methodsWith(ix.method, property, map[string]string{"search_array": "btree", "search_nulls": "btree gist spgist brin"})
+	return methodsWith(ix.method, property, map[string]string{
+		"search_array": "btree",
+		"search_nulls": "btree gist spgist brin",
+	})
 }
 
 // keywords implements pg_get_keywords.

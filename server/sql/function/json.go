@@ -13,12 +13,22 @@ import (
 // These functions build json and jsonb from other values.
 func init() {
 	registerAnySize(map[string]Func{
-		"to_json":                   func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, false) },
-		"to_jsonb":                  toJSONB,
-		"row_to_json":               func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, false) },
-		"row_to_json_pretty":        func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, a[1].Bool()) },
-		"array_to_json":             func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, false) },
-		"array_to_json_pretty":      func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, a[1].Bool()) },
+		"to_json": func(s Session, c *Call, a []Value) (Value, error) {
+			return toJSON(s, c, a, false)
+		},
+		"to_jsonb": toJSONB,
+		"row_to_json": func(s Session, c *Call, a []Value) (Value, error) {
+			return toJSON(s, c, a, false)
+		},
+		"row_to_json_pretty": func(s Session, c *Call, a []Value) (Value, error) {
+			return toJSON(s, c, a, a[1].Bool())
+		},
+		"array_to_json": func(s Session, c *Call, a []Value) (Value, error) {
+			return toJSON(s, c, a, false)
+		},
+		"array_to_json_pretty": func(s Session, c *Call, a []Value) (Value, error) {
+			return toJSON(s, c, a, a[1].Bool())
+		},
 		"json_build_object":         buildObject(false),
 		"jsonb_build_object":        buildObject(true),
 		"json_build_array":          buildArray(false),
@@ -224,7 +234,8 @@ func buildObject(jsonb bool) Func {
 			return Value{}, nil
 		}
 		if len(args)%2 != 0 {
-			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "argument list must have even number of elements").
+			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue,
+				"argument list must have even number of elements").
 				WithHint("The arguments of %s must consist of alternating keys and values.", c.Fn.Name+"()")
 		}
 
@@ -235,7 +246,8 @@ func buildObject(jsonb bool) Func {
 			if args[i].v.IsNull() {
 				e := sqlstate.Errorf(sqlstate.InvalidParameterValue, "argument %d cannot be null", i+1)
 				if jsonb {
-					return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "argument %d: key must not be null", i+1)
+					return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+						"argument %d: key must not be null", i+1)
 				}
 				return Value{}, e.WithHint("Object keys should be text.")
 			}

@@ -59,7 +59,10 @@ func jsonEach(jsonb, text bool) SetFunc {
 
 		var rows []Value
 		for i, item := range n.Items {
-			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewText(detached(n.Keys[i])), jsonPart(item, text)}))
+			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{
+				pgtypes.NewText(detached(n.Keys[i])),
+				jsonPart(item, text),
+			}))
 		}
 
 		return fromNewList(s, rows)

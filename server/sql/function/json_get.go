@@ -35,8 +35,13 @@ func init() {
 	}
 
 	for name, typ := range map[string]pgtypes.OID{
-		"bool": pgtypes.Bool, "numeric": pgtypes.Numeric, "int2": pgtypes.Int2, "int4": pgtypes.Int4, "int8": pgtypes.Int8,
-		"float4": pgtypes.Float4, "float8": pgtypes.Float8,
+		"bool":    pgtypes.Bool,
+		"numeric": pgtypes.Numeric,
+		"int2":    pgtypes.Int2,
+		"int4":    pgtypes.Int4,
+		"int8":    pgtypes.Int8,
+		"float4":  pgtypes.Float4,
+		"float8":  pgtypes.Float8,
 	} {
 		registerMetered(map[string]scalar.MeteredFunc{"jsonb_" + name: castJSONB(typ)})
 	}

@@ -24,13 +24,15 @@ func init() {
 			return populate(s, c, n, Value{})
 		}})
 
-		registerAnySizeSets(map[string]SetFunc{kind + "_to_recordset": func(s Session, c *Call, a []Value) (Set, error) {
-			n, err := recordTree(s.Meter(), c, a)
-			if err != nil || n == nil {
-				return fromList(nil, err)
-			}
-			return recordSet(s, c, n, kind == "jsonb", Value{})
-		}})
+		registerAnySizeSets(map[string]SetFunc{
+			kind + "_to_recordset": func(s Session, c *Call, a []Value) (Set, error) {
+				n, err := recordTree(s.Meter(), c, a)
+				if err != nil || n == nil {
+					return fromList(nil, err)
+				}
+				return recordSet(s, c, n, kind == "jsonb", Value{})
+			},
+		})
 	}
 }
 
@@ -62,7 +64,8 @@ func PopulateRecordSet(s Session, c *Call, base, document Value) (Set, error) {
 
 func recordTree(m *meter.Meter, c *Call, a []Value) (*jsontree.Node, error) {
 	if len(c.Record) == 0 {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not determine row type for result of %s", c.Fn.Name).
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"could not determine row type for result of %s", c.Fn.Name).
 			WithHint("Provide a non-null record argument, or call the function in the FROM clause using a column definition list.")
 	}
 	if a[0].IsNull() {
@@ -169,7 +172,8 @@ func (c *RecordColumn) populate(s Session, n *jsontree.Node, key string) (Value,
 		}
 		return c.read(s, text.Text())
 	case n.Kind != jsontree.Array:
-		return Value{}, sqlstate.New(sqlstate.InvalidTextRepresentation, "expected JSON array").WithHint(`See the value of key "%s".`, key)
+		return Value{}, sqlstate.New(sqlstate.InvalidTextRepresentation, "expected JSON array").
+			WithHint(`See the value of key "%s".`, key)
 	}
 
 	b := arrayBuilder{s: s, key: key, of: &RecordColumn{Type: elem}, out: &pgtypes.Array{Elem: elem}}
@@ -239,5 +243,6 @@ func (b *arrayBuilder) level(n *jsontree.Node, path string) error {
 }
 
 func (b *arrayBuilder) expected(at string) error {
-	return sqlstate.New(sqlstate.InvalidTextRepresentation, "expected JSON array").WithHint(`See the array element %s of key "%s".`, at, b.key)
+	return sqlstate.New(sqlstate.InvalidTextRepresentation, "expected JSON array").
+		WithHint(`See the array element %s of key "%s".`, at, b.key)
 }

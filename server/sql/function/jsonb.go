@@ -27,17 +27,25 @@ func init() {
 		"jsonb_contained": func(m *meter.Meter, a []Value) (Value, error) {
 			return boolValue(containsJSON(m, treeB(m, a[1]), treeB(m, a[0]), true))
 		},
-		"jsonb_exists": func(m *meter.Meter, a []Value) (Value, error) { return boolValue(hasKey(m, treeB(m, a[0]), a[1])) },
+		"jsonb_exists": func(m *meter.Meter, a []Value) (Value, error) {
+			return boolValue(hasKey(m, treeB(m, a[0]), a[1]))
+		},
 		"jsonb_exists_any": func(m *meter.Meter, a []Value) (Value, error) {
 			n := treeB(m, a[0])
 			return boolValue(slices.ContainsFunc(a[1].Array().Elems, func(k Value) bool { return hasKey(m, n, k) }))
 		},
 		"jsonb_exists_all": func(m *meter.Meter, a []Value) (Value, error) {
 			n := treeB(m, a[0])
-			return boolValue(!slices.ContainsFunc(a[1].Array().Elems, func(k Value) bool { return !k.IsNull() && !hasKey(m, n, k) }))
+			return boolValue(!slices.ContainsFunc(a[1].Array().Elems, func(k Value) bool {
+				return !k.IsNull() && !hasKey(m, n, k)
+			}))
 		},
-		"jsonb_set":    func(m *meter.Meter, a []Value) (Value, error) { return setPath(m, a, a[3].Bool(), false, false) },
-		"jsonb_insert": func(m *meter.Meter, a []Value) (Value, error) { return setPath(m, a, true, true, a[3].Bool()) },
+		"jsonb_set": func(m *meter.Meter, a []Value) (Value, error) {
+			return setPath(m, a, a[3].Bool(), false, false)
+		},
+		"jsonb_insert": func(m *meter.Meter, a []Value) (Value, error) {
+			return setPath(m, a, true, true, a[3].Bool())
+		},
 		"jsonb_delete_path": func(m *meter.Meter, a []Value) (Value, error) {
 			return setPath(m, []Value{a[0], a[1], {}}, false, false, false)
 		},
@@ -127,7 +135,9 @@ func deleteIndex(m *meter.Meter, a []Value) (Value, error) {
 func containsJSON(m *meter.Meter, n, what *jsontree.Node, top bool) bool {
 	m.Tick(8)
 	if top && n.Kind == jsontree.Array && isScalar(what) {
-		return slices.ContainsFunc(n.Items, func(x *jsontree.Node) bool { return isScalar(x) && pgtypes.EqualJSON(m, x, what) })
+		return slices.ContainsFunc(n.Items, func(x *jsontree.Node) bool {
+			return isScalar(x) && pgtypes.EqualJSON(m, x, what)
+		})
 	}
 	if n.Kind != what.Kind {
 		return false
@@ -162,7 +172,9 @@ func hasKey(m *meter.Meter, n *jsontree.Node, key Value) bool {
 	case n.Kind == jsontree.Object:
 		return n.Field(m, key.Text()) != nil
 	case n.Kind == jsontree.Array:
-		return slices.ContainsFunc(n.Items, func(x *jsontree.Node) bool { return x.Kind == jsontree.String && x.Text == key.Text() })
+		return slices.ContainsFunc(n.Items, func(x *jsontree.Node) bool {
+			return x.Kind == jsontree.String && x.Text == key.Text()
+		})
 	}
 
 	return n.Kind == jsontree.String && n.Text == key.Text()
@@ -241,7 +253,8 @@ func (s *pathSetter) inObject(n *jsontree.Node, key string, depth int, last bool
 func (s *pathSetter) inArray(n *jsontree.Node, step string, depth int, last bool) error {
 	at, err := strconv.ParseInt(meter.Excerpt(step), 10, 32)
 	if err != nil {
-		return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `path element at position %d is not an integer: "%s"`, depth+1, meter.Excerpt(step))
+		return sqlstate.Errorf(sqlstate.InvalidTextRepresentation,
+			`path element at position %d is not an integer: "%s"`, depth+1, meter.Excerpt(step))
 	}
 
 	size := int64(len(n.Items))

@@ -49,7 +49,8 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	if len(elems) > engine.MaxAllocate {
-		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d", len(elems), engine.MaxAllocate).
+		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d",
+			len(elems), engine.MaxAllocate).
 			WithHint("Split the array into several calls.")
 	}
 
@@ -90,7 +91,8 @@ func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	if kept := s.Database().KeptKeys(seq.OID); kept.Offset != 0 {
-		return pgtypes.NewBool(true), changeKeptKeys(s, "seqd.remove_key_offset", seq, func(kept *engine.DumpedKeys) { kept.Offset = 0 })
+		return pgtypes.NewBool(true), changeKeptKeys(s, "seqd.remove_key_offset", seq,
+			func(kept *engine.DumpedKeys) { kept.Offset = 0 })
 	}
 
 	set, err := new(keyext.Reader).Counters(s, seq.OID)

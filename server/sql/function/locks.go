@@ -12,12 +12,16 @@ func locks(s Session, c *Call, _ []Value) (Set, error) {
 	var rows [][]Value
 	n := Value{}
 	for _, l := range s.Host().Locks() {
-		row := []Value{pgtypes.NewText(l.Type), oidOrNull(l.Database), oidOrNull(l.Relation), n, n, textOrNull(l.VirtualID),
-			xidOrNull(l.TransactionID), n, n, n, pgtypes.NewText(l.Owner), pgtypes.NewInt(int64(l.PID)), pgtypes.NewText(l.Mode),
-			pgtypes.NewBool(l.Granted), pgtypes.NewBool(l.Type == "virtualxid"), timeOf(l.WaitStart)}
+		row := []Value{
+			pgtypes.NewText(l.Type), oidOrNull(l.Database), oidOrNull(l.Relation), n, n, textOrNull(l.VirtualID),
+			xidOrNull(l.TransactionID), n, n, n, pgtypes.NewText(l.Owner),
+			pgtypes.NewInt(int64(l.PID)), pgtypes.NewText(l.Mode),
+			pgtypes.NewBool(l.Granted), pgtypes.NewBool(l.Type == "virtualxid"), timeOf(l.WaitStart),
+		}
 		if l.Type == "advisory" {
 			row[1] = pgtypes.NewInt(int64(l.Database))
-			row[7], row[8], row[9] = pgtypes.NewInt(int64(l.Class)), pgtypes.NewInt(int64(l.Object)), pgtypes.NewInt(int64(l.Sub))
+			row[7], row[8], row[9] = pgtypes.NewInt(int64(l.Class)), pgtypes.NewInt(int64(l.Object)),
+				pgtypes.NewInt(int64(l.Sub))
 		}
 
 		rows = append(rows, row)
@@ -37,7 +41,8 @@ const pgLocks = 12073
 func readersLock(s Session, own Lock) []Value {
 	n := Value{}
 	return []Value{pgtypes.NewText("relation"), oidOrNull(s.Database().OID), oidOrNull(pgLocks), n, n, n, n, n, n, n,
-		pgtypes.NewText(own.Owner), pgtypes.NewInt(int64(own.PID)), pgtypes.NewText("AccessShareLock"), pgtypes.NewBool(true), pgtypes.NewBool(true), n}
+		pgtypes.NewText(own.Owner), pgtypes.NewInt(int64(own.PID)), pgtypes.NewText("AccessShareLock"),
+		pgtypes.NewBool(true), pgtypes.NewBool(true), n}
 }
 
 // xidOrNull returns the lower 32 bits of a transaction ID as an xid.
@@ -91,7 +96,8 @@ func blockers(s Session, pid int32) (pids []int32) {
 
 // Stops reports whether l blocks the waiting lock w.
 func (l Lock) Stops(w Lock) bool {
-	same := l.Type == w.Type && l.Database == w.Database && l.Relation == w.Relation && l.TransactionID == w.TransactionID &&
-		l.Class == w.Class && l.Object == w.Object && l.Sub == w.Sub
-	return same && (l.Granted || l.WaitStart < w.WaitStart) && engine.LockModeNamed(w.Mode).Conflicts()&engine.LockModeNamed(l.Mode) != 0
+	same := l.Type == w.Type && l.Database == w.Database && l.Relation == w.Relation &&
+		l.TransactionID == w.TransactionID && l.Class == w.Class && l.Object == w.Object && l.Sub == w.Sub
+	return same && (l.Granted || l.WaitStart < w.WaitStart) &&
+		engine.LockModeNamed(w.Mode).Conflicts()&engine.LockModeNamed(l.Mode) != 0
 }

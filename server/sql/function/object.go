@@ -16,10 +16,16 @@ func init() {
 
 // plainObjects lists the catalogs whose objects are described in messages by a fixed word and the object's name.
 var plainObjects = map[uint32]struct{ catalog, word string }{
-	3079: {"pg_extension", "extension "}, 2612: {"pg_language", "language "}, 3456: {"pg_collation", "collation "},
-	2601: {"pg_am", "access method "}, 1213: {"pg_tablespace", "tablespace "}, 3600: {"pg_ts_dict", "text search dictionary "},
-	3601: {"pg_ts_parser", "text search parser "}, 3602: {"pg_ts_config", "text search configuration "},
-	3764: {"pg_ts_template", "text search template "}, 2607: {"pg_conversion", "conversion "},
+	3079: {"pg_extension", "extension "},
+	2612: {"pg_language", "language "},
+	3456: {"pg_collation", "collation "},
+	2601: {"pg_am", "access method "},
+	1213: {"pg_tablespace", "tablespace "},
+	3600: {"pg_ts_dict", "text search dictionary "},
+	3601: {"pg_ts_parser", "text search parser "},
+	3602: {"pg_ts_config", "text search configuration "},
+	3764: {"pg_ts_template", "text search template "},
+	2607: {"pg_conversion", "conversion "},
 }
 
 // describeObject implements pg_describe_object. It describes an object as messages about dependencies do. The result is
@@ -92,7 +98,8 @@ func objectText(s Session, class, oid uint32, part int64) string {
 			return "rule _RETURN on " + relationText(s, t.OID, 0)
 		}
 		if r, row := builtin.Row("pg_rewrite", "oid", oid); row != nil {
-			return "rule " + row[r.ColumnAt("rulename")].Text() + " on " + relationText(s, engine.OID(row[r.ColumnAt("ev_class")].OID()), 0)
+			return "rule " + row[r.ColumnAt("rulename")].Text() +
+				" on " + relationText(s, engine.OID(row[r.ColumnAt("ev_class")].OID()), 0)
 		}
 	}
 
@@ -162,11 +169,14 @@ func defaultOwner(s Session, oid engine.OID) (text string) {
 
 // tokens lists the token types of the text search parser "default".
 var tokens = [][2]string{
-	{"asciiword", "Word, all ASCII"}, {"word", "Word, all letters"}, {"numword", "Word, letters and digits"}, {"email", "Email address"},
+	{"asciiword", "Word, all ASCII"}, {"word", "Word, all letters"},
+	{"numword", "Word, letters and digits"}, {"email", "Email address"},
 	{"url", "URL"}, {"host", "Host"}, {"sfloat", "Scientific notation"}, {"version", "Version number"},
 	{"hword_numpart", "Hyphenated word part, letters and digits"}, {"hword_part", "Hyphenated word part, all letters"},
-	{"hword_asciipart", "Hyphenated word part, all ASCII"}, {"blank", "Space symbols"}, {"tag", "XML tag"}, {"protocol", "Protocol head"},
-	{"numhword", "Hyphenated word, letters and digits"}, {"asciihword", "Hyphenated word, all ASCII"}, {"hword", "Hyphenated word, all letters"},
+	{"hword_asciipart", "Hyphenated word part, all ASCII"}, {"blank", "Space symbols"},
+	{"tag", "XML tag"}, {"protocol", "Protocol head"},
+	{"numhword", "Hyphenated word, letters and digits"}, {"asciihword", "Hyphenated word, all ASCII"},
+	{"hword", "Hyphenated word, all letters"},
 	{"url_path", "URL path"}, {"file", "File or path name"}, {"float", "Decimal notation"}, {"int", "Signed integer"},
 	{"uint", "Unsigned integer"}, {"entity", "XML entity"},
 }
@@ -175,7 +185,11 @@ var tokens = [][2]string{
 func tokenTypes(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for i, t := range tokens {
-		rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewInt(int64(i + 1)), pgtypes.NewText(t[0]), pgtypes.NewText(t[1])}))
+		rows = append(rows, RecordOf(c.Out, []Value{
+			pgtypes.NewInt(int64(i + 1)),
+			pgtypes.NewText(t[0]),
+			pgtypes.NewText(t[1]),
+		}))
 	}
 	return fromList(rows, nil)
 }
@@ -185,7 +199,11 @@ func availableExtensions(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for _, x := range builtin.Extensions() {
 		if x.Supported() {
-			rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewText(x.Name), pgtypes.NewText(x.Version), pgtypes.NewText(x.Comment)}))
+			rows = append(rows, RecordOf(c.Out, []Value{
+				pgtypes.NewText(x.Name),
+				pgtypes.NewText(x.Version),
+				pgtypes.NewText(x.Comment),
+			}))
 		}
 	}
 
@@ -205,8 +223,10 @@ func availableVersions(_ Session, c *Call, _ []Value) (Set, error) {
 		}
 
 		for _, version := range x.Versions {
-			rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewText(x.Name), pgtypes.NewText(version), pgtypes.NewBool(x.Superuser),
-				pgtypes.NewBool(x.Trusted), pgtypes.NewBool(x.Relocatable), schema, {}, pgtypes.NewText(x.Comment)}))
+			rows = append(rows, RecordOf(c.Out, []Value{
+				pgtypes.NewText(x.Name), pgtypes.NewText(version), pgtypes.NewBool(x.Superuser),
+				pgtypes.NewBool(x.Trusted), pgtypes.NewBool(x.Relocatable), schema, {}, pgtypes.NewText(x.Comment),
+			}))
 		}
 	}
 

@@ -65,7 +65,8 @@ func percentiles(typ pgtypes.OID, p Value, values []Value, of func(p float64) (V
 			return Value{}, nil
 		}
 		if f := p.Float(); !(f >= 0 && f <= 1) {
-			return Value{}, sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", scalar.FormatG(f, 6))
+			return Value{}, sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
+				"percentile value %s is not between 0 and 1", scalar.FormatG(f, 6))
 		}
 		if len(values) == 0 {
 			return Value{}, nil

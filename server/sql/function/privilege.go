@@ -31,8 +31,10 @@ type privilegeKind struct {
 }
 
 var privilegeKinds = []privilegeKind{
-	{"table", acl.Relation, acl.Valid(acl.Relation), func(s Session, n string) (engine.OID, error) { return namespace.Relation(s, n) }, relationObject},
-	{anyColumnKind, acl.Relation, acl.All(acl.Column), func(s Session, n string) (engine.OID, error) { return namespace.Relation(s, n) }, relationObject},
+	{"table", acl.Relation, acl.Valid(acl.Relation),
+		func(s Session, n string) (engine.OID, error) { return namespace.Relation(s, n) }, relationObject},
+	{anyColumnKind, acl.Relation, acl.All(acl.Column),
+		func(s Session, n string) (engine.OID, error) { return namespace.Relation(s, n) }, relationObject},
 	{"sequence", acl.Sequence, acl.All(acl.Sequence), sequenceByName, relationObject},
 	{"schema", acl.Schema, acl.All(acl.Schema), func(s Session, n string) (engine.OID, error) {
 		oid, ok := namespace.Schema(s, n)
@@ -64,14 +66,18 @@ var privilegeKinds = []privilegeKind{
 		oid, err := namespace.ResolveProcedure(s, n)
 		return engine.OID(oid), err
 	}, functionObject},
-	{"language", acl.Language, acl.All(acl.Language), namedIn("pg_language", "language"), recordedObject("pg_language", "lanacl")},
-	{"tablespace", acl.Space, acl.All(acl.Space), namedIn("pg_tablespace", "tablespace"), recordedObject("pg_tablespace", "spcacl")},
+	{"language", acl.Language, acl.All(acl.Language), namedIn("pg_language", "language"),
+		recordedObject("pg_language", "lanacl")},
+	{"tablespace", acl.Space, acl.All(acl.Space), namedIn("pg_tablespace", "tablespace"),
+		recordedObject("pg_tablespace", "spcacl")},
 	{"type", acl.Type, acl.All(acl.Type), func(s Session, n string) (engine.OID, error) {
 		oid, err := namespace.ParseType(s, n)
 		return engine.OID(oid), err
 	}, recordedObject("pg_type", "typacl")},
-	{"server", acl.Server, acl.All(acl.Server), namedIn("pg_foreign_server", "server"), recordedObject("pg_foreign_server", "srvacl")},
-	{"foreign_data_wrapper", acl.Wrapper, acl.All(acl.Wrapper), namedIn("pg_foreign_data_wrapper", "foreign-data wrapper"),
+	{"server", acl.Server, acl.All(acl.Server), namedIn("pg_foreign_server", "server"),
+		recordedObject("pg_foreign_server", "srvacl")},
+	{"foreign_data_wrapper", acl.Wrapper, acl.All(acl.Wrapper),
+		namedIn("pg_foreign_data_wrapper", "foreign-data wrapper"),
 		recordedObject("pg_foreign_data_wrapper", "fdwacl")},
 }
 
@@ -210,7 +216,8 @@ func hasOne(s Session, user engine.OID, kind acl.Kind, o object, want []wanted) 
 			continue
 		}
 
-		if (access.Superuser(user) && w.privilege != 0) || o.list.Or(kind, o.owner).Options(access, o.owner, user, w.privilege) != 0 {
+		if (access.Superuser(user) && w.privilege != 0) ||
+			o.list.Or(kind, o.owner).Options(access, o.owner, user, w.privilege) != 0 {
 			return true
 		}
 	}
@@ -235,7 +242,8 @@ func AllowRelation(s Session, role, relation engine.OID, p acl.Privileges) error
 		return nil
 	}
 	_, name, _ := namespace.RelationByOID(s, relation)
-	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for %s %s", relationKind(s, relation), name)
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for %s %s",
+		relationKind(s, relation), name)
 }
 
 // relationObject returns a relation's owner and ACL. For a system catalog, it returns those recorded from PostgreSQL.
@@ -350,12 +358,14 @@ func hasRole(form string) Func {
 					return pgtypes.NewBool(true), nil
 				}
 			case "SET WITH GRANT OPTION", "SET WITH ADMIN OPTION",
-				"USAGE WITH GRANT OPTION", "USAGE WITH ADMIN OPTION", "MEMBER WITH GRANT OPTION", "MEMBER WITH ADMIN OPTION":
+				"USAGE WITH GRANT OPTION", "USAGE WITH ADMIN OPTION", "MEMBER WITH GRANT OPTION",
+				"MEMBER WITH ADMIN OPTION":
 				if access.IsAdmin(member, role) {
 					return pgtypes.NewBool(true), nil
 				}
 			default:
-				return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized privilege type: "%s"`, part)
+				return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+					`unrecognized privilege type: "%s"`, part)
 			}
 		}
 
@@ -396,7 +406,8 @@ func columnPrivilege(form string) Func {
 				return Value{}, nil
 			}
 			_, name, _ := namespace.RelationByOID(s, oid)
-			return Value{}, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`, args[1].Text(), name)
+			return Value{}, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`,
+				args[1].Text(), name)
 		}
 
 		want, err := parsePrivileges(args[2].Text(), acl.All(acl.Column))
@@ -404,7 +415,8 @@ func columnPrivilege(form string) Func {
 			return Value{}, err
 		}
 
-		ok := hasOne(s, user, acl.Relation, o, want) || (column.list != nil && hasOne(s, user, acl.Column, column, want))
+		ok := hasOne(s, user, acl.Relation, o, want) ||
+			(column.list != nil && hasOne(s, user, acl.Column, column, want))
 		return pgtypes.NewBool(ok), nil
 	}
 }

@@ -79,7 +79,8 @@ func (r *Random) upToBig(limit *big.Int) *big.Int {
 func setSeed(s Session, _ *Call, a []Value) (Value, error) {
 	seed := a[0].Float()
 	if math.IsNaN(seed) || math.Abs(seed) > 1 {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "setseed parameter %s is out of allowed range [-1,1]",
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"setseed parameter %s is out of allowed range [-1,1]",
 			pgtypes.TextOf(pgtypes.Float8, a[0]))
 	}
 

@@ -55,7 +55,13 @@ func replicaPID(i int) Value { return pgtypes.NewInt(int64(-1 - i)) }
 func replicaRows(s Session) [][]Value {
 	var rows [][]Value
 	for i, r := range s.Host().Replicas(false) {
-		row := activityRow(Activity{Application: r.Node, Address: r.Address, Port: r.Port, Start: r.Since, State: "active"})
+		row := activityRow(Activity{
+			Application: r.Node,
+			Address:     r.Address,
+			Port:        r.Port,
+			Start:       r.Since,
+			State:       "active",
+		})
 		row[1], row[17] = replicaPID(i), pgtypes.NewText("walsender")
 		if _, err := netip.ParseAddr(r.Address); err != nil {
 			row[12], row[13] = Value{}, pgtypes.NewText(r.Address)
@@ -85,8 +91,10 @@ func walSenders(s Session, c *Call, _ []Value) (Set, error) {
 		}
 
 		stored := lsn(r.Stored)
-		rows = append(rows, []Value{replicaPID(i), pgtypes.NewText("streaming"), stored, stored, stored, applied, n, n, n,
-			priority, pgtypes.NewText(sync), timeOf(r.Heard)})
+		rows = append(rows, []Value{
+			replicaPID(i), pgtypes.NewText("streaming"), stored, stored, stored, applied, n, n, n,
+			priority, pgtypes.NewText(sync), timeOf(r.Heard),
+		})
 	}
 
 	return table(c, rows)
@@ -104,8 +112,10 @@ func walReceiver(s Session, c *Call, _ []Value) (Value, error) {
 	last := lsn(log.Last)
 	term := pgtypes.NewInt(int64(log.Term))
 	heard := timeOf(up.Heard)
-	return RecordOf(c.Out, []Value{replicaPID(0), pgtypes.NewText("streaming"), n, n, last, last, term, n, heard, last, heard, n,
-		textOrNull(up.Address), portOrNull(up.Address, up.Port), n}), nil
+	return RecordOf(c.Out, []Value{
+		replicaPID(0), pgtypes.NewText("streaming"), n, n, last, last, term, n, heard, last, heard, n,
+		textOrNull(up.Address), portOrNull(up.Address, up.Port), n,
+	}), nil
 }
 
 // controlCheckpoint implements pg_control_checkpoint. It reports the newest Raft snapshot as the checkpoint, or the

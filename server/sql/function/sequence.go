@@ -97,7 +97,11 @@ func sequenceParameters(s Session, c *Call, a []Value) (Value, error) {
 	}
 
 	p := seq.Params
-	typ := map[sequence.Type]pgtypes.OID{sequence.SmallInt: pgtypes.Int2, sequence.Integer: pgtypes.Int4, sequence.BigInt: pgtypes.Int8}[p.Type]
+	typ := map[sequence.Type]pgtypes.OID{
+		sequence.SmallInt: pgtypes.Int2,
+		sequence.Integer:  pgtypes.Int4,
+		sequence.BigInt:   pgtypes.Int8,
+	}[p.Type]
 	r := &pgtypes.RecordValue{Fields: []Value{
 		pgtypes.NewInt(p.Start), pgtypes.NewInt(p.Min), pgtypes.NewInt(p.Max), pgtypes.NewInt(p.Increment),
 		pgtypes.NewBool(p.Cycle), pgtypes.NewInt(p.Cache), pgtypes.NewInt(int64(typ)),

@@ -14,17 +14,23 @@ import (
 
 func init() {
 	register(map[string]Func{
-		"pg_cancel_backend":        cancelBackend,
-		"pg_terminate_backend":     terminateBackend,
-		"pg_postmaster_start_time": func(s Session, _ *Call, _ []Value) (Value, error) { return timeOf(s.Host().StartTime()), nil },
-		"pg_conf_load_time":        func(s Session, _ *Call, _ []Value) (Value, error) { return timeOf(s.Host().StartTime()), nil },
-		"pg_stat_get_wal":          logStatistics,
+		"pg_cancel_backend":    cancelBackend,
+		"pg_terminate_backend": terminateBackend,
+		"pg_postmaster_start_time": func(s Session, _ *Call, _ []Value) (Value, error) {
+			return timeOf(s.Host().StartTime()), nil
+		},
+		"pg_conf_load_time": func(s Session, _ *Call, _ []Value) (Value, error) {
+			return timeOf(s.Host().StartTime()), nil
+		},
+		"pg_stat_get_wal": logStatistics,
 		"pg_export_snapshot": func(s Session, _ *Call, _ []Value) (Value, error) {
 			id, err := s.ExportSnapshot()
 			return pgtypes.NewText(id), err
 		},
 		"pg_control_system": controlSystem,
-		"inet_client_addr":  func(s Session, _ *Call, _ []Value) (Value, error) { return textOrNull(ownActivity(s).Address), nil },
+		"inet_client_addr": func(s Session, _ *Call, _ []Value) (Value, error) {
+			return textOrNull(ownActivity(s).Address), nil
+		},
 		"inet_client_port": func(s Session, _ *Call, _ []Value) (Value, error) {
 			a := ownActivity(s)
 			return portOrNull(a.Address, a.Port), nil
@@ -38,7 +44,9 @@ func init() {
 		},
 		"pg_blocking_pids":                     blockingPIDs,
 		"pg_isolation_test_session_is_blocked": sessionIsBlocked,
-		"pg_safe_snapshot_blocking_pids":       func(Session, *Call, []Value) (Value, error) { return pgtypes.List(pgtypes.Int4, nil), nil },
+		"pg_safe_snapshot_blocking_pids": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.List(pgtypes.Int4, nil), nil
+		},
 	})
 
 	registerSets(map[string]SetFunc{
@@ -84,7 +92,12 @@ const (
 // controlSystem implements pg_control_system. The system identifier distinguishes one cluster from another.
 func controlSystem(s Session, c *Call, _ []Value) (Value, error) {
 	h := s.Host()
-	return RecordOf(c.Out, []Value{pgtypes.NewInt(controlVersion), pgtypes.NewInt(catalogVersion), pgtypes.NewInt(h.SystemIdentifier()), timeOf(h.StartTime())}), nil
+	return RecordOf(c.Out, []Value{
+		pgtypes.NewInt(controlVersion),
+		pgtypes.NewInt(catalogVersion),
+		pgtypes.NewInt(h.SystemIdentifier()),
+		timeOf(h.StartTime()),
+	}), nil
 }
 
 // numericOrNull returns a number of any length, or NULL if there is none.
@@ -155,14 +168,16 @@ func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
 
 	const longestPause = 100 // In milliseconds, as in PostgreSQL.
 	began := time.Now()
-	for left, pause := timeout, int64(1); left > 0; left, pause = timeout-time.Since(began).Milliseconds(), min(2*pause, longestPause) {
+	for left, pause := timeout, int64(1); left > 0; left, pause = timeout-time.Since(began).Milliseconds(),
+		min(2*pause, longestPause) {
 		if err := s.Sleep(float64(min(pause, left)) / 1000); err != nil {
 			return Value{}, err
 		}
 
 		switch now, err := s.Host().Find(pid); {
 		case sqlstate.CodeOf(err) == sqlstate.CannotConnectNow:
-			return Value{}, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "could not confirm that the backend with PID %d has terminated", pid).
+			return Value{}, sqlstate.Errorf(sqlstate.StatementCompletionUnknown,
+				"could not confirm that the backend with PID %d has terminated", pid).
 				WithDetail("The signal was delivered, but then the server %s.", sqlstate.From(err).Message).
 				WithHint("Check the node with \"seqd cluster status\".")
 		case err != nil:
@@ -177,7 +192,8 @@ func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
 		unit = "millisecond"
 	}
 
-	s.Notice(sqlstate.Warningf(sqlstate.Warning, "backend with PID %d did not terminate within %d %s", pid, timeout, unit))
+	s.Notice(sqlstate.Warningf(sqlstate.Warning, "backend with PID %d did not terminate within %d %s",
+		pid, timeout, unit))
 	return pgtypes.NewBool(false), nil
 }
 
@@ -196,7 +212,8 @@ func maySignal(s Session, t *Target, terminate bool) error {
 	case (t.Superuser || access.Superuser(t.Role)) && !access.Superuser(mine):
 		return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "must be a superuser to %s", superuser)
 	case !access.Inherits(mine, t.Role) && !access.Inherits(mine, engine.PgSignalBackend):
-		return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "must be a member of the role whose %s or member of pg_signal_backend", member)
+		return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+			"must be a member of the role whose %s or member of pg_signal_backend", member)
 	}
 
 	return nil
@@ -290,13 +307,21 @@ func activityRow(a Activity) []Value {
 	row := []Value{
 		oidOrNull(a.Database), pgtypes.NewInt(int64(a.PID)), oidOrNull(a.Role), pgtypes.NewText(a.Application), state,
 		pgtypes.NewText(a.Text), textOrNull(a.WaitType), textOrNull(a.Wait), timeOf(a.Transaction), timeOf(a.Query),
-		timeOf(a.Start), timeOf(a.Change), textOrNull(a.Address), n, port, xidOrNull(a.TransactionID), n, pgtypes.NewText("client backend"),
+		timeOf(a.Start), timeOf(a.Change), textOrNull(a.Address), n, port, xidOrNull(a.TransactionID),
+		n, pgtypes.NewText("client backend"),
 	}
 
 	tls := []Value{pgtypes.NewBool(false), n, n, n, n, n, n}
 	if t := a.TLS; t != nil {
-		tls = []Value{pgtypes.NewBool(true), pgtypes.NewText(t.Version), pgtypes.NewText(t.Cipher), pgtypes.NewInt(int64(t.Bits)),
-			textOrNull(t.ClientDN), numericOrNull(t.Serial), textOrNull(t.Issuer)}
+		tls = []Value{
+			pgtypes.NewBool(true),
+			pgtypes.NewText(t.Version),
+			pgtypes.NewText(t.Cipher),
+			pgtypes.NewInt(int64(t.Bits)),
+			textOrNull(t.ClientDN),
+			numericOrNull(t.Serial),
+			textOrNull(t.Issuer),
+		}
 	}
 
 	row = append(row, tls...)
@@ -312,8 +337,15 @@ func preparedStatements(s Session, c *Call, _ []Value) (Set, error) {
 		for _, t := range p.Params {
 			types = append(types, namespace.RegValue(s, pgtypes.Regtype, t))
 		}
-		rows = append(rows, []Value{pgtypes.NewText(p.Name), pgtypes.NewText(p.Text), timeOf(p.Time), pgtypes.List(pgtypes.Regtype, types),
-			pgtypes.NewBool(p.FromSQL), pgtypes.NewInt(0), pgtypes.NewInt(0)})
+		rows = append(rows, []Value{
+			pgtypes.NewText(p.Name),
+			pgtypes.NewText(p.Text),
+			timeOf(p.Time),
+			pgtypes.List(pgtypes.Regtype, types),
+			pgtypes.NewBool(p.FromSQL),
+			pgtypes.NewInt(0),
+			pgtypes.NewInt(0),
+		})
 	}
 
 	return table(c, rows)
@@ -322,8 +354,14 @@ func preparedStatements(s Session, c *Call, _ []Value) (Set, error) {
 func cursors(s Session, c *Call, _ []Value) (Set, error) {
 	var rows [][]Value
 	for _, p := range s.Cursors() {
-		rows = append(rows, []Value{pgtypes.NewText(p.Name), pgtypes.NewText(p.Text), pgtypes.NewBool(p.Hold), pgtypes.NewBool(p.Binary),
-			pgtypes.NewBool(p.Scrollable), timeOf(p.Time)})
+		rows = append(rows, []Value{
+			pgtypes.NewText(p.Name),
+			pgtypes.NewText(p.Text),
+			pgtypes.NewBool(p.Hold),
+			pgtypes.NewBool(p.Binary),
+			pgtypes.NewBool(p.Scrollable),
+			timeOf(p.Time),
+		})
 	}
 	return table(c, rows)
 }
@@ -336,6 +374,7 @@ func logStatistics(s Session, c *Call, _ []Value) (Value, error) {
 	zero := pgtypes.NewInt(0)
 	return RecordOf(c.Out, []Value{
 		pgtypes.NewInt(log.Records), zero, numericOrNull(strconv.FormatInt(log.Bytes, 10)), zero,
-		pgtypes.NewInt(log.Writes), pgtypes.NewInt(log.Syncs), pgtypes.NewFloat(0), pgtypes.NewFloat(0), timeOf(host.StartTime()),
+		pgtypes.NewInt(log.Writes), pgtypes.NewInt(log.Syncs), pgtypes.NewFloat(0),
+		pgtypes.NewFloat(0), timeOf(host.StartTime()),
 	}), nil
 }

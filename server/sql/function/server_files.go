@@ -65,7 +65,12 @@ func missingFile(what string, before int) Func {
 // emptyDirs lists directories that every PostgreSQL server has, and that are either empty there or contain nothing
 // that seqd has.
 var emptyDirs = map[string]bool{
-	"pg_wal": true, "pg_wal/archive_status": true, "pg_replslot": true, "pg_tblspc": true, "pg_stat_tmp": true, "pg_twophase": true,
+	"pg_wal":                true,
+	"pg_wal/archive_status": true,
+	"pg_replslot":           true,
+	"pg_tblspc":             true,
+	"pg_stat_tmp":           true,
+	"pg_twophase":           true,
 }
 
 func listDir(s Session, c *Call, a []Value) (Set, error) {
@@ -92,7 +97,9 @@ func statFile(s Session, c *Call, a []Value) (Value, error) {
 		return missingFile("stat file", 1)(s, c, a)
 	}
 	modified := timeOf(f.Modified)
-	return RecordOf(c.Out, []Value{pgtypes.NewInt(f.Size), modified, modified, modified, Value{}, pgtypes.NewBool(false)}), nil
+	return RecordOf(c.Out, []Value{
+		pgtypes.NewInt(f.Size), modified, modified, modified, Value{}, pgtypes.NewBool(false),
+	}), nil
 }
 
 // logFiles implements pg_ls_waldir.

@@ -23,8 +23,12 @@ func init() {
 		"current_database": func(s Session, _ *Call, _ []Value) (Value, error) {
 			return pgtypes.NewText(s.Database().Name), nil
 		},
-		"current_user": func(s Session, _ *Call, _ []Value) (Value, error) { return pgtypes.NewText(s.CurrentUser()), nil },
-		"session_user": func(s Session, _ *Call, _ []Value) (Value, error) { return pgtypes.NewText(s.SessionUser()), nil },
+		"current_user": func(s Session, _ *Call, _ []Value) (Value, error) {
+			return pgtypes.NewText(s.CurrentUser()), nil
+		},
+		"session_user": func(s Session, _ *Call, _ []Value) (Value, error) {
+			return pgtypes.NewText(s.SessionUser()), nil
+		},
 		"pg_backend_pid": func(s Session, _ *Call, _ []Value) (Value, error) {
 			return pgtypes.NewInt(int64(s.BackendPID())), nil
 		},
@@ -32,10 +36,14 @@ func init() {
 			ok, err := s.ReloadConf()
 			return pgtypes.NewBool(ok), err
 		},
-		"show_config_by_name":            func(s Session, _ *Call, a []Value) (Value, error) { return setting(s, a[0].Text(), false) },
-		"show_config_by_name_missing_ok": func(s Session, _ *Call, a []Value) (Value, error) { return setting(s, a[0].Text(), a[1].Bool()) },
-		"pg_sleep":                       sleep,
-		"pg_is_in_recovery":              inRecovery,
+		"show_config_by_name": func(s Session, _ *Call, a []Value) (Value, error) {
+			return setting(s, a[0].Text(), false)
+		},
+		"show_config_by_name_missing_ok": func(s Session, _ *Call, a []Value) (Value, error) {
+			return setting(s, a[0].Text(), a[1].Bool())
+		},
+		"pg_sleep":          sleep,
+		"pg_is_in_recovery": inRecovery,
 		"now": func(s Session, _ *Call, _ []Value) (Value, error) {
 			return pgtypes.FromUnixMicros(s.TransactionTime()), nil
 		},
@@ -100,7 +108,8 @@ func toReg(typ pgtypes.OID) Func {
 // orNull converts the error for an unknown or ambiguous name to NULL.
 func orNull(v Value, err error) (Value, error) {
 	switch sqlstate.CodeOf(err) {
-	case sqlstate.AmbiguousFunction, sqlstate.UndefinedTable, sqlstate.UndefinedObject, sqlstate.InvalidSchemaName, sqlstate.UndefinedFunction:
+	case sqlstate.AmbiguousFunction, sqlstate.UndefinedTable, sqlstate.UndefinedObject,
+		sqlstate.InvalidSchemaName, sqlstate.UndefinedFunction:
 		return Value{}, nil
 	}
 	return v, err
@@ -131,7 +140,8 @@ func namedPath(s Session) (path []engine.OID, err error) {
 	for _, oid := range all {
 		switch {
 		case oid == engine.PgCatalogNamespace && !slices.Contains(named, "pg_catalog"):
-		case engine.IsTemporary(oid) && !slices.ContainsFunc(named, func(n string) bool { return strings.HasPrefix(n, "pg_temp") }):
+		case engine.IsTemporary(oid) &&
+			!slices.ContainsFunc(named, func(n string) bool { return strings.HasPrefix(n, "pg_temp") }):
 		default:
 			path = append(path, oid)
 		}
@@ -165,7 +175,8 @@ func currentSchemas(s Session, _ *Call, a []Value) (Value, error) {
 func setting(s Session, name string, missingOK bool) (Value, error) {
 	v, err := s.Setting(name)
 	switch {
-	case missingOK && sqlstate.CodeOf(err) == sqlstate.UndefinedObject && !(s.Isolated() && strings.Contains(name, ".")):
+	case missingOK && sqlstate.CodeOf(err) == sqlstate.UndefinedObject &&
+		!(s.Isolated() && strings.Contains(name, ".")):
 		return Value{}, nil
 	case err != nil:
 		return Value{}, err
@@ -175,7 +186,8 @@ func setting(s Session, name string, missingOK bool) (Value, error) {
 }
 
 func setConfig(s Session, _ *Call, a []Value) (Value, error) {
-	if name := meter.Bounded(a[0].Text()); !strings.Contains(name, ".") || strings.HasPrefix(strings.ToLower(name), "seqd.") {
+	if name := meter.Bounded(a[0].Text()); !strings.Contains(name, ".") ||
+		strings.HasPrefix(strings.ToLower(name), "seqd.") {
 		meter.Bounded(a[1].Text()) // Only the values of custom settings are not parsed.
 	}
 	if a[0].IsNull() {
@@ -264,7 +276,10 @@ func SQLValue(s Session, name string, precision int32) (Value, error) {
 	case "current_date":
 		return pgtypes.NewInt(days), nil
 	case "current_time":
-		return pgtypes.NewTimetz(pgtypes.TimetzValue{Micros: clock, Zone: int32((us - local) / pgtypes.MicrosPerSecond)}), nil
+		return pgtypes.NewTimetz(pgtypes.TimetzValue{
+			Micros: clock,
+			Zone:   int32((us - local) / pgtypes.MicrosPerSecond),
+		}), nil
 	case "localtime":
 		return pgtypes.NewInt(clock), nil
 	case "localtimestamp":

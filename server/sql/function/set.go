@@ -30,7 +30,9 @@ func init() {
 		"regexp_split_to_table_no_flags": func(s Session, _ *Call, a []Value) (Set, error) {
 			return splitByRegex(s, a[0], a[1], pgtypes.NewText(""))
 		},
-		"regexp_split_to_table":     func(s Session, _ *Call, a []Value) (Set, error) { return splitByRegex(s, a[0], a[1], a[2]) },
+		"regexp_split_to_table": func(s Session, _ *Call, a []Value) (Set, error) {
+			return splitByRegex(s, a[0], a[1], a[2])
+		},
 		"text_to_table":             textToTable,
 		"text_to_table_null":        textToTable,
 		"generate_subscripts":       subscripts,

@@ -28,10 +28,12 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 	case !known || !seq.SecretVisibleTo(engine.Access{Catalog: s.Catalog(), Database: s.Database()}, role.OID):
 		return Value{}, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "must be owner of sequence %s", seq.Name)
 	case seq.Values() != engine.ShuffledValues:
-		return Value{}, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not shuffled", seq.Name).
+		return Value{}, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"sequence \"%s\" is not shuffled", seq.Name).
 			WithHint("seqd.position_of requires a sequence with the option values=shuffled.")
 	case !seq.Params.InBounds(value):
-		return Value{}, sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "value %d is out of bounds for sequence \"%s\" (%d..%d)",
+		return Value{}, sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
+			"value %d is out of bounds for sequence \"%s\" (%d..%d)",
 			value, seq.Name, seq.Params.Min, seq.Params.Max).
 			WithHint("Pass a value between the sequence's current MINVALUE and MAXVALUE. Other values have no position in its shuffled order.")
 	}
@@ -51,9 +53,12 @@ func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, err
 	}
 
-	return integerOr(s.Skip("seqd.advance_shuffled", owned.OID, func(seq *engine.Sequence, at sequence.State) (uint64, error) {
+	return integerOr(s.Skip("seqd.advance_shuffled", owned.OID, func(
+		seq *engine.Sequence, at sequence.State,
+	) (uint64, error) {
 		if seq.Values() != engine.ShuffledValues {
-			return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not shuffled", seq.Name).
+			return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+				"sequence \"%s\" is not shuffled", seq.Name).
 				WithHint("Pass the last ID in use to seqd.advance.")
 		}
 		if err := checkHasSecret(s, seq); err != nil {
@@ -90,7 +95,8 @@ func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Valu
 	}
 
 	if above { // Ranges only move up, so IDs below the range are normal.
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "ignoring IDs above the range of sequence \"%s\"", seq.Name).
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion,
+			"ignoring IDs above the range of sequence \"%s\"", seq.Name).
 			WithHint("If a lost change gave the sequence a new range, repeat that change, and then this call."))
 	}
 
@@ -109,7 +115,8 @@ func checkValuesLeft(s Session, seq *engine.Sequence, from, to sequence.State, f
 		return nil
 	}
 
-	e := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "advancing past these IDs leaves sequence \"%s\" only %d of its remaining %d values", seq.Name, after, before).
+	e := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"advancing past these IDs leaves sequence \"%s\" only %d of its remaining %d values", seq.Name, after, before).
 		WithDetail("Some of the IDs may come from another secret, range or generator.")
 	if far && low && !force {
 		return e.WithHint("Create the sequence again with its old secret and range, or give it a new range above its MAXVALUE. To advance it anyway, pass force => true.")

@@ -12,9 +12,15 @@ import (
 
 func init() {
 	register(map[string]Func{
-		"pg_relation_size":       func(s Session, _ *Call, a []Value) (Value, error) { return sizeOf(s, a[0].OID(), a[1].Text()) },
-		"pg_table_size":          func(s Session, _ *Call, a []Value) (Value, error) { return tableSize(s, a[0].OID(), false) },
-		"pg_total_relation_size": func(s Session, _ *Call, a []Value) (Value, error) { return tableSize(s, a[0].OID(), true) },
+		"pg_relation_size": func(s Session, _ *Call, a []Value) (Value, error) {
+			return sizeOf(s, a[0].OID(), a[1].Text())
+		},
+		"pg_table_size": func(s Session, _ *Call, a []Value) (Value, error) {
+			return tableSize(s, a[0].OID(), false)
+		},
+		"pg_total_relation_size": func(s Session, _ *Call, a []Value) (Value, error) {
+			return tableSize(s, a[0].OID(), true)
+		},
 		"pg_indexes_size": func(s Session, _ *Call, a []Value) (Value, error) {
 			return pgtypes.NewInt(indexesSize(s, a[0].OID())), nil
 		},
@@ -23,31 +29,58 @@ func init() {
 		"pg_tablespace_size_oid":  func(s Session, c *Call, a []Value) (Value, error) { return databaseSize(s, c, a) },
 		"pg_tablespace_size_name": func(s Session, c *Call, a []Value) (Value, error) { return databaseSize(s, c, a) },
 
-		"pg_trigger_depth":                     triggerDepth,
-		"pg_jit_available":                     func(Session, *Call, []Value) (Value, error) { return pgtypes.NewBool(false), nil },
-		"xid_age":                              func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
-		"mxid_age":                             func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
-		"pg_xact_commit_timestamp":             noText,
-		"pg_stat_reset":                        nothing,
-		"pg_stat_reset_shared":                 nothing,
-		"pg_stat_force_next_flush":             nothing,
-		"pg_stat_clear_snapshot":               func(Session, *Call, []Value) (Value, error) { return pgtypes.NewText(""), nil },
-		"row_security_active":                  func(Session, *Call, []Value) (Value, error) { return pgtypes.NewBool(false), nil },
-		"row_security_active_name":             func(Session, *Call, []Value) (Value, error) { return pgtypes.NewBool(false), nil },
-		"pg_indexam_progress_phasename":        noText,
-		"pg_stat_get_db_numbackends":           backendCount,
-		"pg_stat_get_backend_pid":              backendPID,
-		"pg_stat_get_db_xact_commit":           databaseStatistic(func(d DatabaseStatistics) int64 { return d.Commits }),
-		"pg_stat_get_db_xact_rollback":         databaseStatistic(func(d DatabaseStatistics) int64 { return d.Rollbacks }),
-		"pg_stat_get_db_sessions":              databaseStatistic(func(d DatabaseStatistics) int64 { return d.Sessions }),
-		"pg_stat_get_db_deadlocks":             databaseStatistic(func(d DatabaseStatistics) int64 { return d.Deadlocks }),
-		"pg_stat_get_bgwriter_stat_reset_time": func(s Session, _ *Call, _ []Value) (Value, error) { return timeOf(s.Host().StartTime()), nil },
+		"pg_trigger_depth": triggerDepth,
+		"pg_jit_available": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewBool(false), nil
+		},
+		"xid_age": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewInt(0), nil
+		},
+		"mxid_age": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewInt(0), nil
+		},
+		"pg_xact_commit_timestamp": noText,
+		"pg_stat_reset":            nothing,
+		"pg_stat_reset_shared":     nothing,
+		"pg_stat_force_next_flush": nothing,
+		"pg_stat_clear_snapshot": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewText(""), nil
+		},
+		"row_security_active": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewBool(false), nil
+		},
+		"row_security_active_name": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewBool(false), nil
+		},
+		"pg_indexam_progress_phasename": noText,
+		"pg_stat_get_db_numbackends":    backendCount,
+		"pg_stat_get_backend_pid":       backendPID,
+		"pg_stat_get_db_xact_commit": databaseStatistic(
+			func(d DatabaseStatistics) int64 { return d.Commits }),
+		"pg_stat_get_db_xact_rollback": databaseStatistic(func(d DatabaseStatistics) int64 {
+			return d.Rollbacks
+		}),
+		"pg_stat_get_db_sessions": databaseStatistic(
+			func(d DatabaseStatistics) int64 { return d.Sessions }),
+		"pg_stat_get_db_deadlocks": databaseStatistic(func(d DatabaseStatistics) int64 {
+			return d.Deadlocks
+		}),
+		"pg_stat_get_bgwriter_stat_reset_time": func(s Session, _ *Call, _ []Value) (Value, error) {
+			return timeOf(s.Host().StartTime()), nil
+		},
 	})
 
 	registerSets(map[string]SetFunc{"pg_stat_get_backend_idset": backendNumbers})
-	for _, name := range []string{"pg_get_shmem_allocations", "pg_get_backend_memory_contexts", "pg_config", "show_all_file_settings",
+	for _, name := range []string{
+		"pg_get_shmem_allocations",
+		"pg_get_backend_memory_contexts",
+		"pg_config",
+		"show_all_file_settings",
 		"pg_prepared_xact",
-		"pg_get_publication_tables", "pg_show_replication_origin_status", "pg_get_replication_slots"} {
+		"pg_get_publication_tables",
+		"pg_show_replication_origin_status",
+		"pg_get_replication_slots",
+	} {
 		registerSets(map[string]SetFunc{name: noSet})
 	}
 }

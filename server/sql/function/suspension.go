@@ -124,7 +124,8 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 	}
 	if r.cause == engine.Held {
 		_, name := schemaAndName(s.Database(), r.seq)
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).WithHint("%s", r.cause.Hint(name)))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).
+			WithHint("%s", r.cause.Hint(name)))
 	}
 
 	resumed, err := r.finish()
@@ -156,12 +157,14 @@ func (r *resumption) warnIfUnchecked(endsHold bool) error {
 	switch {
 	case tx.ResumesKeys(r.seq.OID) && keys.Len() > 0, len(tx.LoadedKeys(r.seq)) > 0:
 	case keys.Stale():
-		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "the keys of sequence \"%s\" are resumed, but none has been loaded since the restore", r.seq.Name).
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"the keys of sequence \"%s\" are resumed, but none has been loaded since the restore", r.seq.Name).
 			WithDetail("Each key continues from the restored data, and repeats any values that were returned later.").
 			WithHint(remedy + "insert the last value of every key into sequence_keys."))
 	case !endsHold || r.cause != engine.Held || keys.Len() > 0 || r.seq.Params.Cycle:
 	case !tx.AdvancedInHold(r.seq, r.s.Replicated(r.seq.OID)):
-		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is resumed, but has not been advanced since the restore", r.seq.Name).
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"sequence \"%s\" is resumed, but has not been advanced since the restore", r.seq.Name).
 			WithDetail("If its IDs are in use anywhere, it can return them again.").
 			WithHint(remedy + "pass the IDs in use to seqd.advance or seqd.advance_shuffled."))
 	}
@@ -181,7 +184,8 @@ func (r *resumption) checkKeyed() *sqlstate.Error {
 func (r *resumption) finish() (bool, error) {
 	resumed, err := r.resumeKeys()
 	if err == nil && r.skipped && r.cause == "" && !resumed {
-		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" was not suspended, but skips %d values", r.seq.Name, r.skip).
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" was not suspended, but skips %d values",
+			r.seq.Name, r.skip).
 			WithDetail("A skip applies even if there is nothing to resume, so repeating it leaves another gap.").
 			WithHint("To skip values only once, resume only the sequences in seqd.suspended_sequences."))
 	}
@@ -210,7 +214,8 @@ func (r *resumption) resumeKeys() (bool, error) {
 	r.skipped = r.skipped || skipped
 
 	if err == nil && r.skip > 0 {
-		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
+		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values",
+			r.seq.Name, r.skip).
 			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset.")
 		if !r.ordinary {
 			notice = notice.WithDetail("Only keys skip values. To move nextval without a key, call seqd.advance.")
@@ -224,7 +229,8 @@ func (r *resumption) resumeKeys() (bool, error) {
 // checkedSkip is an engine.SkipCount that rejects a skip to the limit of the sequence.
 func (r *resumption) checkedSkip(seq *engine.Sequence, at sequence.State) (uint64, error) {
 	if left := seq.Params.ValuesLeft(at); r.skip > 0 && r.skip >= left {
-		return 0, sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded, "cannot skip %d values of sequence \"%s\", which has %d left before its limit", r.skip, seq.Name, left).
+		return 0, sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
+			"cannot skip %d values of sequence \"%s\", which has %d left before its limit", r.skip, seq.Name, left).
 			WithHint("Pass a smaller skip, or extend the sequence's range. To skip only the values of keys, call seqd.resume_keys.")
 	}
 	return r.skip, nil

@@ -216,7 +216,8 @@ func (f *formatter) directive() error {
 	} else if ok && f.peek() == '$' {
 		f.at++
 		if n == 0 {
-			return sqlstate.New(sqlstate.InvalidParameterValue, "format specifies argument 0, but arguments are numbered from 1")
+			return sqlstate.New(sqlstate.InvalidParameterValue,
+				"format specifies argument 0, but arguments are numbered from 1")
 		}
 		arg = n - 1
 	} else {

@@ -14,12 +14,18 @@ import (
 // These are the functions of timestamptz. They compute days and hours in the session's time zone.
 func init() {
 	register(map[string]Func{
-		"timestamptz_pl_interval": func(s Session, _ *Call, a []Value) (Value, error) { return shiftZoned(s, a[0], a[1], 1) },
-		"timestamptz_mi_interval": func(s Session, _ *Call, a []Value) (Value, error) { return shiftZoned(s, a[0], a[1], -1) },
+		"timestamptz_pl_interval": func(s Session, _ *Call, a []Value) (Value, error) {
+			return shiftZoned(s, a[0], a[1], 1)
+		},
+		"timestamptz_mi_interval": func(s Session, _ *Call, a []Value) (Value, error) {
+			return shiftZoned(s, a[0], a[1], -1)
+		},
 		"sql:interval_pl_timestamptz/2": func(s Session, _ *Call, a []Value) (Value, error) {
 			return shiftZoned(s, a[1], a[0], 1)
 		},
-		"date_timestamptz":      func(s Session, _ *Call, a []Value) (Value, error) { return fromLocal(s, scalar.Midnight(a[0])) },
+		"date_timestamptz": func(s Session, _ *Call, a []Value) (Value, error) {
+			return fromLocal(s, scalar.Midnight(a[0]))
+		},
 		"timestamp_timestamptz": func(s Session, _ *Call, a []Value) (Value, error) { return fromLocal(s, a[0]) },
 		"timestamptz_timestamp": func(s Session, _ *Call, a []Value) (Value, error) { return toLocal(s, a[0]), nil },
 		"timestamptz_date":      onLocal("timestamp_date", 0),
@@ -63,7 +69,8 @@ func init() {
 			}
 			local := s.Style().ToLocal(a[0].Int())
 			_, name, _ := timezone.Offset(s.Style().Zone, scalar.UnixSeconds(a[0]))
-			return scalar.FormatTime(s.Meter(), pgtypes.NewInt(local), a[1].Text(), (local-a[0].Int())/pgtypes.MicrosPerSecond, name, true)
+			return scalar.FormatTime(s.Meter(), pgtypes.NewInt(local), a[1].Text(),
+				(local-a[0].Int())/pgtypes.MicrosPerSecond, name, true)
 		},
 		"to_timestamp": readZoned,
 	})
@@ -277,7 +284,8 @@ func atTimeZone(s Session, c *Call, a []Value) (Value, error) {
 func atOffset(s Session, c *Call, a []Value) (Value, error) {
 	i := a[0].Interval()
 	if i.Months != 0 || i.Days != 0 {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `interval time zone "%s" must not include months or days`,
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			`interval time zone "%s" must not include months or days`,
 			s.Style().TextOf(pgtypes.Interval, a[0]))
 	}
 
@@ -311,6 +319,7 @@ func timeOfDay(s Session) (Value, error) {
 	// The fraction must have all six digits, including trailing zeros. So format the time with the fraction 999999, and
 	// then replace those digits.
 	whole := pgtypes.NewInt(now.Int()/pgtypes.MicrosPerSecond*pgtypes.MicrosPerSecond + 999_999)
-	text := strings.Replace(st.TextOf(pgtypes.Timestamptz, whole), "999999", fmt.Sprintf("%06d", now.Int()%pgtypes.MicrosPerSecond), 1)
+	text := strings.Replace(st.TextOf(pgtypes.Timestamptz, whole), "999999",
+		fmt.Sprintf("%06d", now.Int()%pgtypes.MicrosPerSecond), 1)
 	return pgtypes.NewText(text), nil
 }

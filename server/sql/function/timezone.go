@@ -9,10 +9,12 @@ import (
 
 func init() {
 	registerSets(map[string]SetFunc{
-		"generate_series_timestamp":   func(_ Session, _ *Call, a []Value) (Set, error) { return timeSeries(nil, a) },
-		"generate_series_timestamptz": func(s Session, _ *Call, a []Value) (Set, error) { return timeSeries(s.Style(), a) },
-		"pg_timezone_names":           zoneNames,
-		"pg_timezone_abbrevs":         zoneAbbreviations,
+		"generate_series_timestamp": func(_ Session, _ *Call, a []Value) (Set, error) { return timeSeries(nil, a) },
+		"generate_series_timestamptz": func(s Session, _ *Call, a []Value) (Set, error) {
+			return timeSeries(s.Style(), a)
+		},
+		"pg_timezone_names":   zoneNames,
+		"pg_timezone_abbrevs": zoneAbbreviations,
 	})
 
 	register(map[string]Func{
@@ -71,7 +73,8 @@ func makeZoned(s Session, _ *Call, a []Value) (Value, error) {
 	} else if t, err := pgtypes.ParseText(pgtypes.Timetz, "00:00"+name); isOffset(name) && err == nil {
 		east = -int64(t.Timetz().Zone)
 	} else if isOffset(name) {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid input syntax for type numeric time zone: "%s"`, name).
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			`invalid input syntax for type numeric time zone: "%s"`, name).
 			WithHint(`Numeric time zones must have "-" or "+" as first character.`)
 	} else {
 		return Value{}, noZone(name)

@@ -22,8 +22,12 @@ func init() {
 			}
 			return pgtypes.NewText(s.ShowTransactions(seen).String()), nil
 		},
-		"pg_snapshot_xmin": func(_ Session, _ *Call, a []Value) (Value, error) { return xid8(snapshotOf(a[0]).Min), nil },
-		"pg_snapshot_xmax": func(_ Session, _ *Call, a []Value) (Value, error) { return xid8(snapshotOf(a[0]).Max), nil },
+		"pg_snapshot_xmin": func(_ Session, _ *Call, a []Value) (Value, error) {
+			return xid8(snapshotOf(a[0]).Min), nil
+		},
+		"pg_snapshot_xmax": func(_ Session, _ *Call, a []Value) (Value, error) {
+			return xid8(snapshotOf(a[0]).Max), nil
+		},
 		"pg_visible_in_snapshot": func(_ Session, _ *Call, a []Value) (Value, error) {
 			return pgtypes.NewBool(snapshotOf(a[1]).Visible(uint64(a[0].Int()))), nil
 		},

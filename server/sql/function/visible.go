@@ -25,8 +25,10 @@ func init() {
 		"pg_ts_parser_is_visible":      visible(recordedIn("pg_ts_parser")),
 		"pg_ts_template_is_visible":    visible(recordedIn("pg_ts_template")),
 		"pg_statistics_obj_is_visible": visible(recordedIn("pg_statistic_ext")),
-		"pg_is_other_temp_schema":      func(Session, *Call, []Value) (Value, error) { return pgtypes.NewBool(false), nil },
-		"pg_my_temp_schema":            func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
+		"pg_is_other_temp_schema": func(Session, *Call, []Value) (Value, error) {
+			return pgtypes.NewBool(false), nil
+		},
+		"pg_my_temp_schema": func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
 		"pg_get_userbyid": func(s Session, _ *Call, a []Value) (Value, error) {
 			if name, ok := namespace.RoleName(s, engine.OID(a[0].OID())); ok {
 				return pgtypes.NewText(name), nil

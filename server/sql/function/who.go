@@ -44,7 +44,8 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 		return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for sequence %s", seq.Name)
 	}
 	if !s.Database().Audited(oid) {
-		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "auditing is not enabled for sequence \"%s\"", seq.Name).
+		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"auditing is not enabled for sequence \"%s\"", seq.Name).
 			WithHint("To audit future allocations, run: %s", setStatement(s.Database(), seq, "audit = blocks"))
 	}
 
@@ -124,7 +125,8 @@ func unknownFate(seq *engine.Sequence, at sequence.State, stored engine.PageHead
 
 	step := func(from int64) bool { return sequence.Apart(from, value, seq.Params.Increment) }
 	switch {
-	case !seq.Params.InBounds(value), !step(seq.Params.Start) && !step(at.LastValue) && !(seq.Params.Cycle && step(first)):
+	case !seq.Params.InBounds(value),
+		!step(seq.Params.Start) && !step(at.LastValue) && !(seq.Params.Cycle && step(first)):
 		return "not a value of the sequence"
 	case !passed && (ahead || (value == at.LastValue && !at.IsCalled)):
 		return "not reached yet"

@@ -7,7 +7,12 @@ import (
 )
 
 func init() {
-	register(map[string]Func{"seqd.lease": leaseWorkerID, "seqd.renew": renewWorkerID, "seqd.release": releaseWorkerID, "seqd.free": freeWorkerID})
+	register(map[string]Func{
+		"seqd.lease":   leaseWorkerID,
+		"seqd.renew":   renewWorkerID,
+		"seqd.release": releaseWorkerID,
+		"seqd.free":    freeWorkerID,
+	})
 	registerSets(map[string]SetFunc{"seqd.leases": leasedWorkerIDs, "seqd.ended_leases": endedWorkerIDs})
 }
 
@@ -22,10 +27,14 @@ func leaseWorkerID(s Session, c *Call, a []Value) (Value, error) {
 	i := a[1].Interval()
 	micros := float64(i.Micros) + (float64(i.Days)+30*float64(i.Months))*24*3600e6
 	if micros < leaseLeast*1000 || micros > leaseMost*1000 {
-		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "lease duration must be between 1 second and 30 days")
+		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue,
+			"lease duration must be between 1 second and 30 days")
 	}
 
-	ids, err := s.Workers(engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: a[0].Text(), Millis: int64(micros / 1000)}})
+	ids, err := s.Workers(engine.WorkerRequest{
+		Do: engine.WorkerLease,
+		ID: engine.WorkerID{Pool: a[0].Text(), Millis: int64(micros / 1000)},
+	})
 	if err != nil {
 		return Value{}, err
 	}
@@ -81,9 +90,16 @@ func listWorkerIDs(s Session, c *Call, list engine.WorkerAction) (Set, error) {
 			x.Holder.Address = ""
 		}
 
-		rows[i] = []Value{pgtypes.NewText(x.Pool), pgtypes.NewInt(x.Number), token,
-			pgtypes.NewInterval(pgtypes.IntervalValue{Micros: x.Millis * 1000}), pgtypes.NewInterval(pgtypes.IntervalValue{Micros: x.Remaining * 1000}),
-			pgtypes.NewText(x.Holder.Role), textOrNull(x.Holder.Application), textOrNull(x.Holder.Address)}
+		rows[i] = []Value{
+			pgtypes.NewText(x.Pool),
+			pgtypes.NewInt(x.Number),
+			token,
+			pgtypes.NewInterval(pgtypes.IntervalValue{Micros: x.Millis * 1000}),
+			pgtypes.NewInterval(pgtypes.IntervalValue{Micros: x.Remaining * 1000}),
+			pgtypes.NewText(x.Holder.Role),
+			textOrNull(x.Holder.Application),
+			textOrNull(x.Holder.Address),
+		}
 
 		if list == engine.WorkerListEnded {
 			rows[i] = append(rows[i], pgtypes.NewBool(x.Ended))

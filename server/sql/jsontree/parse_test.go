@@ -7,7 +7,9 @@ import (
 
 // FuzzParse checks that no input causes a panic, and that a parsed value survives a round trip through text.
 func FuzzParse(f *testing.F) {
-	for _, s := range []string{`{"a": [1, 2.5e3, "x\u00e9\n", null, true]}`, `[`, `"\ud800"`, `{"a":1,"a":2}`, "tru", `"\`, "[1,]", "-"} {
+	for _, s := range []string{
+		`{"a": [1, 2.5e3, "x\u00e9\n", null, true]}`, `[`, `"\ud800"`, `{"a":1,"a":2}`, "tru", `"\`, "[1,]", "-",
+	} {
 		f.Add(s, true)
 	}
 
@@ -17,7 +19,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		again, err := Parse(nil, string(n.AppendCompact(nil, nil, false)), true)
-		if err != nil || again.Kind != n.Kind || string(again.AppendCompact(nil, nil, false)) != string(n.AppendCompact(nil, nil, false)) {
+		if err != nil || again.Kind != n.Kind ||
+			string(again.AppendCompact(nil, nil, false)) != string(n.AppendCompact(nil, nil, false)) {
 			t.Fatalf("%q came out as %q: %v", s, n.AppendCompact(nil, nil, false), err)
 		}
 	})

@@ -74,7 +74,8 @@ func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error 
 	}
 
 	return sqlstate.Warningf(sqlstate.Warning, "%s %q %s", what, text, found).
-		WithDetail("The character is stored as part of the %s. %s Later rows of this statement are not checked.", what, effect).
+		WithDetail("The character is stored as part of the %s. %s Later rows of this statement are not checked.",
+			what, effect).
 		WithHint("Unless the character is intended, remove it from the data, and load the rows again.")
 }
 

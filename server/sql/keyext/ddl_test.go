@@ -19,7 +19,8 @@ func TestDropExtensionNeedsCascade(t *testing.T) {
 	a.expect("DROP EXTENSION seqd_keys", "2BP01")
 	a.expectNotice("BEGIN; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "discards the keys")
 	a.expectNotice("BEGIN; DROP SEQUENCE s; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "")
-	a.expect("BEGIN; DROP EXTENSION seqd_keys CASCADE; CREATE EXTENSION seqd_keys; DROP EXTENSION seqd_keys; ROLLBACK", "")
+	a.expect("BEGIN; DROP EXTENSION seqd_keys CASCADE; CREATE EXTENSION seqd_keys; DROP EXTENSION seqd_keys; ROLLBACK",
+		"")
 	a.expect("BEGIN; SAVEPOINT p; DROP EXTENSION seqd_keys CASCADE; ROLLBACK TO p; DROP EXTENSION seqd_keys", "2BP01")
 	a.expect("ROLLBACK", "")
 	a.expect("DELETE FROM sequence_keys", "")
@@ -92,7 +93,8 @@ func TestSuspensionSurvivesDropExtension(t *testing.T) {
 	for _, resumeFirst := range []bool{false, true} {
 		c, _ := start(t)
 		c.expect(setUp, "")
-		c.expect("SET check_function_bodies = off; INSERT INTO sequence_keys VALUES ('s', 'lost', 50), ('s', NULL, 1)", "23502")
+		c.expect("SET check_function_bodies = off; INSERT INTO sequence_keys VALUES ('s', 'lost', 50), ('s', NULL, 1)",
+			"23502")
 		c.expect("RESET ALL; SELECT nextval('s', 'lost')", "55000")
 		c.expectNotice("DROP EXTENSION seqd_keys", "are kept")
 
@@ -140,7 +142,8 @@ func TestAlterKeepsOffset(t *testing.T) {
 		{[]string{resume, "ALTER SEQUENCE s START 1"}, "[[1201 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT -1", "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
 		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
-		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; INSERT INTO sequence_keys VALUES ('s', 'lost', 1150)"}, "[[1200 1201]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; INSERT INTO sequence_keys VALUES ('s', 'lost', 1150)"},
+			"[[1200 1201]]"},
 		{[]string{resume, "BEGIN; ALTER SEQUENCE s INCREMENT 1; ROLLBACK"}, "[[1200 1202]]"},
 		{[]string{resume, "SELECT seqd.remove_key_offset('s'); ALTER SEQUENCE s INCREMENT 1"}, "[[1000 1201]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; SELECT seqd.remove_key_offset('s')"}, "[[1000 1201]]"},
@@ -152,7 +155,8 @@ func TestAlterKeepsOffset(t *testing.T) {
 		for _, sql := range test.statements {
 			c.expect(sql, "")
 		}
-		c.expect("SELECT nextval('s', 'lost'), nextval('s', 'kept') -- "+test.statements[len(test.statements)-1], test.want)
+		c.expect("SELECT nextval('s', 'lost'), nextval('s', 'kept') -- "+test.statements[len(test.statements)-1],
+			test.want)
 	}
 }
 
@@ -161,7 +165,8 @@ func TestAlterWithCascade(t *testing.T) {
 	const alter, drop = "ALTER SEQUENCE s INCREMENT 1;", "DROP EXTENSION seqd_keys CASCADE;"
 	for _, both := range []string{alter + drop, drop + alter} {
 		c, _ := start(t)
-		c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)", "")
+		c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)",
+			"")
 		c.expect(both, "")
 	}
 }

@@ -25,10 +25,20 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 		"; CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)")
 	c.expect("CREATE SEQUENCE later", "")
 
-	calls := []string{"SELECT nextval('s')", nextKey, "SELECT nextval('s', 'k', 'r')", "SELECT nextvals('s', '{k}')",
-		"SELECT seqd.nextval_range('s', 5)", "SELECT nextval('timed')", "SELECT nextval('mixed')", "INSERT INTO t DEFAULT VALUES",
-		"SELECT nextval('later')", "SELECT nextval('later', 'k')", "ALTER SEQUENCE s RESTART; SELECT nextval('s')",
-		"CREATE SEQUENCE own; SELECT nextval('own')"}
+	calls := []string{
+		"SELECT nextval('s')",
+		nextKey,
+		"SELECT nextval('s', 'k', 'r')",
+		"SELECT nextvals('s', '{k}')",
+		"SELECT seqd.nextval_range('s', 5)",
+		"SELECT nextval('timed')",
+		"SELECT nextval('mixed')",
+		"INSERT INTO t DEFAULT VALUES",
+		"SELECT nextval('later')",
+		"SELECT nextval('later', 'k')",
+		"ALTER SEQUENCE s RESTART; SELECT nextval('s')",
+		"CREATE SEQUENCE own; SELECT nextval('own')",
+	}
 	for _, call := range calls {
 		c.expect(call, isHeld)
 	}
@@ -60,9 +70,14 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 	c.expect("SELECT seqd.resume('mixed')", "its secret is missing")
 	c.expect("SELECT seqd.advance_shuffled('mixed', '{1}')", "its secret is missing")
 
-	for _, sql := range []string{"ALTER SEQUENCE mixed SET (" + secret + ")", "SELECT seqd.advance_shuffled('mixed', '{}')",
-		"ALTER SEQUENCE mixed MINVALUE 2000000 MAXVALUE 4000000 START 2000000 RESTART", "SELECT seqd.advance('s', 40)",
-		"SELECT seqd.resume_keys('s')", "BEGIN; SELECT seqd.resume('s'), seqd.resume('mixed'); ROLLBACK"} {
+	for _, sql := range []string{
+		"ALTER SEQUENCE mixed SET (" + secret + ")",
+		"SELECT seqd.advance_shuffled('mixed', '{}')",
+		"ALTER SEQUENCE mixed MINVALUE 2000000 MAXVALUE 4000000 START 2000000 RESTART",
+		"SELECT seqd.advance('s', 40)",
+		"SELECT seqd.resume_keys('s')",
+		"BEGIN; SELECT seqd.resume('s'), seqd.resume('mixed'); ROLLBACK",
+	} {
 		c.expect(sql, "")
 		for _, call := range []string{"SELECT nextval('s')", nextKey, "SELECT nextval('mixed')"} {
 			c.expect(call, isHeld)
@@ -75,9 +90,12 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 }
 
 func TestSkipIsAppliedOrFails(t *testing.T) {
-	c, _ := startHeld(t, setUp+"; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE small MAXVALUE 10; CREATE SEQUENCE mixed "+shuffled)
-	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down'), seqd.resume('down', 100), seqd.resume('mixed', 100)", "[[t t f t]]")
-	c.expect("SELECT nextval('s'), nextval('s', 'k'), nextval('down'), seqd.position_of('mixed', nextval('mixed'))", "[[101 101 -201 1000101]]")
+	c, _ := startHeld(t,
+		setUp+"; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE small MAXVALUE 10; CREATE SEQUENCE mixed "+shuffled)
+	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down'), seqd.resume('down', 100), seqd.resume('mixed', 100)",
+		"[[t t f t]]")
+	c.expect("SELECT nextval('s'), nextval('s', 'k'), nextval('down'), seqd.position_of('mixed', nextval('mixed'))",
+		"[[101 101 -201 1000101]]")
 	c.expect("SELECT seqd.resume('small', 10)", "2200H cannot skip 10 values")
 	c.expect("SELECT seqd.resume('small', 9)", "[[t]]")
 	c.expect("SELECT nextval('small')", "[[10]]")
@@ -157,7 +175,12 @@ func TestLoadedRequestsHaveDistinctValues(t *testing.T) {
 	c.expect(setUp+"; CREATE SEQUENCE down INCREMENT -1; CREATE SEQUENCE ring MAXVALUE 2 CYCLE", "")
 	c.expect("SELECT nextvals('s', '{k,k}', '{a,b}'), nextvals('down', '{k,k}', '{a,b}')", "")
 
-	for _, rows := range []string{"('s', 'k', 'x', 1)", "('s', 'k', 'x', 2)", "('down', 'k', 'x', -1)", "('s', 'new', 'x', 9), ('s', 'new', 'y', 9)"} {
+	for _, rows := range []string{
+		"('s', 'k', 'x', 1)",
+		"('s', 'k', 'x', 2)",
+		"('down', 'k', 'x', -1)",
+		"('s', 'new', 'x', 9), ('s', 'new', 'y', 9)",
+	} {
 		c.expect(load+rows, "23505 "+shared)
 	}
 
@@ -195,7 +218,10 @@ func TestSkipWithoutSuspensionWarns(t *testing.T) {
 	warns("SELECT seqd.end_hold(), seqd.resume('s'), seqd.resume_keys('s', 0)", 0)
 	warns("SELECT seqd.resume_keys('s', 10) FROM generate_series(1, 3)", 1) // Only the first call skips.
 
-	for _, call := range []string{"seqd.resume('lost', 10)", "seqd.resume_keys('lost', 10) FROM generate_series(1, 3)"} {
+	for _, call := range []string{
+		"seqd.resume('lost', 10)",
+		"seqd.resume_keys('lost', 10) FROM generate_series(1, 3)",
+	} {
 		c.expect("CREATE SEQUENCE lost", "")
 		dump.expect(dumpHeader, "")
 		dump.expect("SELECT pg_catalog.setval('public.lost', 1, false);", "")
@@ -242,7 +268,8 @@ func TestResumingWithoutACheckWarns(t *testing.T) {
 	} {
 		t.Run(x.before+"|"+x.call, func(t *testing.T) {
 			c, other := start(t)
-			other.expect(setUp+"; CREATE SEQUENCE plain; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE mixed "+shuffled, "")
+			other.expect(setUp+"; CREATE SEQUENCE plain; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE mixed "+shuffled,
+				"")
 			other.expect("SELECT nextval('s', 'k'), setval('plain', 5), nextval('mixed')", "")
 			c.server.Hold()
 

@@ -88,5 +88,6 @@ func (t Table) Unsupported(operation string) *sqlstate.Error {
 	if t == Requests {
 		hint = "Use INSERT to store a request, and DELETE to remove it. Requests also expire after the period in the sequence's \"retain\" option."
 	}
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "table \"%s\" does not support %s", t, operation).WithHint("%s", hint)
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "table \"%s\" does not support %s", t, operation).
+		WithHint("%s", hint)
 }

@@ -86,11 +86,13 @@ const setUp = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"
 func TestHints(t *testing.T) {
 	c, _ := start(t)
 	c.expect("CREATE SEQUENCE s; CREATE SCHEMA ids", "")
-	c.expect("SELECT nextval('s', 'a')", "42883 function nextval(unknown, unknown) does not exist HINT To use counters per key, run CREATE EXTENSION")
+	c.expect("SELECT nextval('s', 'a')",
+		"42883 function nextval(unknown, unknown) does not exist HINT To use counters per key, run CREATE EXTENSION")
 	c.expect("SELECT nextvals('s', '{a}')", "CREATE EXTENSION seqd_keys")
 	c.expect("CREATE EXTENSION seqd_keys SCHEMA ids", "")
 	c.expect("SELECT nextval('s', 'a', 'r')", `is in schema "ids"`)
-	c.expect("SELECT ids.nextval('s', 42)", "42883 function ids.nextval(unknown, integer) does not exist HINT Keys and request IDs have type text")
+	c.expect("SELECT ids.nextval('s', 42)",
+		"42883 function ids.nextval(unknown, integer) does not exist HINT Keys and request IDs have type text")
 	c.expect("SELECT ids.nextval('s', 'a', gen_random_uuid())", "tenant_id::text")
 	c.expect("SELECT ids.nextvals('s', ARRAY[1])", "::text[]")
 	c.expect("SELECT ids.nextvals('s', 'a'::text, ARRAY['q', 'r'])", "two arrays of type text[]")
@@ -113,7 +115,8 @@ func TestOwnNextvalsIsKept(t *testing.T) {
 	c.expect("CREATE FUNCTION nextvals(regclass, text[], text[]) RETURNS bigint[] LANGUAGE sql AS 'SELECT ARRAY[7::bigint]'", "")
 	c.expect("SELECT nextvals('s', '{a}', '{r}'), * FROM v", "[[{7} {1,2}]]")
 	c.expect("SET search_path = ''; SELECT public.nextvals('public.s', '{a}', '{r}')", "[[{7}]]")
-	c.expect("RESET search_path; DROP FUNCTION nextvals(regclass, text[], text[]); SELECT nextvals('s', '{a}', '{r}')", "[[{2}]]")
+	c.expect("RESET search_path; DROP FUNCTION nextvals(regclass, text[], text[]); SELECT nextvals('s', '{a}', '{r}')",
+		"[[{2}]]")
 }
 
 func TestUnsupportedStatements(t *testing.T) {
@@ -149,7 +152,8 @@ func TestUnsupportedStatements(t *testing.T) {
 
 	c.expect("DROP VIEW v; ALTER TABLE sequence_keys DISABLE TRIGGER ALL; VACUUM", "25001")
 	c.expect("DROP VIEW v; ALTER TABLE sequence_keys DISABLE TRIGGER ALL; ANALYZE; REINDEX TABLE sequence_keys; LOCK sequence_keys", "")
-	c.expect("DROP EXTENSION seqd_keys", "2BP01 cannot drop extension seqd_keys because other objects depend on it HINT Use DROP ... CASCADE")
+	c.expect("DROP EXTENSION seqd_keys",
+		"2BP01 cannot drop extension seqd_keys because other objects depend on it HINT Use DROP ... CASCADE")
 	c.expect("SELECT nextval('s', 'a'), nextval('s', 'a', 'r')", "[[2 1]]")
 }
 
@@ -220,7 +224,8 @@ func TestOwnership(t *testing.T) {
 	c.expect("CREATE EXTENSION seqd_keys", "42501")
 	c.expect("RESET ROLE; GRANT CREATE ON DATABASE postgres TO app; SET ROLE app; CREATE EXTENSION seqd_keys; RESET ROLE", "")
 	c.expect("SELECT nextval('s', 'a', 'r'), nextval('s', 'b')", "[[1 1]]")
-	c.expect("SELECT sequence, schemaname, sequencename, keys, requests, bytes > 0, suspended FROM seqd.stat_keys()", "[[s public s 2 1 t f]]")
+	c.expect("SELECT sequence, schemaname, sequencename, keys, requests, bytes > 0, suspended FROM seqd.stat_keys()",
+		"[[s public s 2 1 t f]]")
 	c.expect("SELECT seqd.resume_keys('s', skip => 10)", "[[f]]")
 	c.expect("SELECT seqd.resume_keys('s', -1)", "22023")
 	c.expect("SELECT seqd.resume_keys('sequence_keys')", "42809")
@@ -236,7 +241,8 @@ func TestRestoreNeverSkipsKeys(t *testing.T) {
 	c, _ := start(t)
 	copyRow := func(want string) {
 		t.Helper()
-		_, err := c.conn.CopyFrom(t.Context(), strings.NewReader("missing\ta\t1\n"), "COPY public.sequence_keys (sequence, key, last_value) FROM stdin")
+		_, err := c.conn.CopyFrom(t.Context(), strings.NewReader("missing\ta\t1\n"),
+			"COPY public.sequence_keys (sequence, key, last_value) FROM stdin")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("COPY: %v, want %s", err, want)
 		}
@@ -249,7 +255,8 @@ func TestRestoreNeverSkipsKeys(t *testing.T) {
 	c.expect(setUp, "")
 	copyRow(`"missing" does not exist`)
 	c.expect("INSERT INTO sequence_keys VALUES ('missing', 'a', 1)", "42P01")
-	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT DO NOTHING; SELECT seqd.resume_keys('s')", "[[t]]")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT DO NOTHING; SELECT seqd.resume_keys('s')",
+		"[[t]]")
 	c.expect("CREATE TABLE t (id bigint DEFAULT nextval('s', 'a'), n int NOT NULL)", "")
 	c.expect("INSERT INTO t (n) VALUES (NULL)", "23502")
 }
@@ -258,7 +265,8 @@ func TestFailedRestoreSuspendsKeys(t *testing.T) {
 	const suspended = "SELECT string_agg(sequencename, ',' ORDER BY sequencename) FROM seqd.stat_keys() WHERE suspended"
 	c, other := start(t)
 	var warnings []string
-	config, _ := pgconn.ParseConfig("postgres://postgres@" + c.conn.Conn().RemoteAddr().String() + "/postgres?sslmode=disable")
+	config, _ := pgconn.ParseConfig("postgres://postgres@" + c.conn.Conn().RemoteAddr().String() +
+		"/postgres?sslmode=disable")
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings = append(warnings, n.Hint) }
 
 	var err error
@@ -287,7 +295,8 @@ func TestFailedRestoreSuspendsKeys(t *testing.T) {
 	c.expect("BEGIN; INSERT INTO sequence_keys VALUES ('s', 'b', 1); ROLLBACK", "")
 	other.expect(suspended, "[[]]")
 
-	_, err = c.conn.CopyFrom(t.Context(), strings.NewReader("s\tb\t1\nmissing\ta\t1\n"), "COPY sequence_keys FROM stdin")
+	_, err = c.conn.CopyFrom(t.Context(), strings.NewReader("s\tb\t1\nmissing\ta\t1\n"),
+		"COPY sequence_keys FROM stdin")
 	if err == nil {
 		t.Error("COPY has succeeded")
 	}

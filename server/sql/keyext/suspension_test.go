@@ -65,7 +65,11 @@ func TestPositionOutsideRestoreMode(t *testing.T) {
 	c, _ := start(t)
 	c.expect(setUp+"; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present'", "")
 
-	for _, ordinary := range []string{setval, strings.TrimSuffix(position, ";"), "SET LOCAL search_path = ''; " + setval} {
+	for _, ordinary := range []string{
+		setval,
+		strings.TrimSuffix(position, ";"),
+		"SET LOCAL search_path = ''; " + setval,
+	} {
 		c.expectNotice(ordinary, "") // The schema was loaded without data.
 	}
 
@@ -86,7 +90,8 @@ func TestResumeTakesEffectAtCommit(t *testing.T) {
 	c.expect("SELECT seqd.resume('s')", "CREATE EXTENSION") // The offset would be lost.
 	c.expect("CREATE EXTENSION seqd_keys", "")
 	c.expect("SELECT suspended FROM seqd.stat_keys()", "[[t]]")
-	c.expect(loadKey+"; SELECT seqd.resume('s'); "+nextKey, "55000 the keys of sequence \"s\" are suspended HINT Commit")
+	c.expect(loadKey+"; SELECT seqd.resume('s'); "+nextKey,
+		"55000 the keys of sequence \"s\" are suspended HINT Commit")
 	c.expect(loadKey+"; SELECT seqd.resume('s'), seqd.resume('s')", "[[t f]]")
 	c.expect("SELECT nextvals('s', '{k,new}'), nextval('s')", "[[{8,101} 1]]")
 }
@@ -120,7 +125,12 @@ func TestMissingSecret(t *testing.T) {
 	loader.expect(position+"; SELECT nextval('public.s')", "55000")
 	loader.expect(position, "")
 
-	for _, sql := range []string{"SELECT nextval('s')", "SELECT nextval('s')", "SELECT seqd.resume('s', 1000)", "ALTER SEQUENCE s CACHE 2; SELECT nextval('s')"} {
+	for _, sql := range []string{
+		"SELECT nextval('s')",
+		"SELECT nextval('s')",
+		"SELECT seqd.resume('s', 1000)",
+		"ALTER SEQUENCE s CACHE 2; SELECT nextval('s')",
+	} {
 		c.expect(sql, "55000 sequence \"s\" is suspended because its secret is missing")
 	}
 
@@ -134,7 +144,8 @@ func TestMissingSecret(t *testing.T) {
 	c.expect("SELECT nextval('s')", third)
 
 	// After a dump with another secret, no position moves the sequence backward.
-	loader.expect("SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled secret=100102030405060708090a0b0c0d0e0f'", "the dump has another secret")
+	loader.expect("SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled secret=100102030405060708090a0b0c0d0e0f'",
+		"the dump has another secret")
 	loader.expectNotice(position, "does not move backward")
 	c.expect("SELECT seqd.position_of('s', nextval('s'))", "[[100000003]]")
 

@@ -31,7 +31,8 @@ func ParseACLItem(s Session, text string) (item acl.Item, err error) {
 
 	if rest == "" || rest[0] != '=' { // The first word was a keyword.
 		if grantee != "group" && grantee != "user" {
-			return item, badACLItem(`unrecognized key word: "%s"`, grantee).WithHint(`ACL key word must be "group" or "user".`)
+			return item, badACLItem(`unrecognized key word: "%s"`, grantee).
+				WithHint(`ACL key word must be "group" or "user".`)
 		}
 		if grantee, rest, err = aclName(rest); err != nil {
 			return item, err
@@ -92,7 +93,8 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 func aclGrantor(s Session, text string, item *acl.Item) (rest string, err error) {
 	if text == "" || text[0] != '/' {
 		item.Grantor = engine.BootstrapSuperuser
-		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantor, "defaulting grantor to user ID %d", engine.BootstrapSuperuser))
+		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantor, "defaulting grantor to user ID %d",
+			engine.BootstrapSuperuser))
 		return text, nil
 	}
 
@@ -130,7 +132,8 @@ func aclName(s string) (name, rest string, err error) {
 		}
 
 		if b.Len() >= 63 {
-			return "", "", sqlstate.New(sqlstate.NameTooLong, "identifier too long").WithDetail("Identifier must be less than 64 characters.")
+			return "", "", sqlstate.New(sqlstate.NameTooLong, "identifier too long").
+				WithDetail("Identifier must be less than 64 characters.")
 		}
 
 		b.WriteByte(c)

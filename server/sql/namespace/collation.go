@@ -25,7 +25,8 @@ var postgresCollation = regexp.MustCompile(`^(pg_c_utf8|pg_unicode_fast|unicode|
 func NoCollation(names []string) *sqlstate.Error {
 	name := names[len(names)-1]
 	if len(names) > 2 || (len(names) == 2 && names[0] != "pg_catalog") || !postgresCollation.MatchString(name) {
-		return sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(names, "."))
+		return sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`,
+			strings.Join(names, "."))
 	}
 
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).
@@ -48,7 +49,8 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 	case !ok || (len(names) == 2 && names[0] != "pg_catalog") || len(names) > 2:
 		return 0, NoCollation(names)
 	case own == 0:
-		return 0, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(typ))
+		return 0, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
+			pgtypes.Format(typ))
 	case engine.OID(oid) == own:
 		return 0, nil
 	}
@@ -58,15 +60,19 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 
 // ResolveOpClass resolves the name of an operator class for an index method and a key type. It returns the name in the
 // form that an index stores, and reports whether the class is the type's default.
-func ResolveOpClass(s Session, names []string, method string, typ pgtypes.OID) (stored string, isDefault bool, err *sqlstate.Error) {
+func ResolveOpClass(
+	s Session, names []string, method string, typ pgtypes.OID,
+) (stored string, isDefault bool, err *sqlstate.Error) {
 	am, _ := builtin.ObjectByName("pg_am", method)
 	c, ok := builtin.FindOpClass(am, names[len(names)-1])
 	if !ok || (c.Extension != "" && !memberVisible(s, names, c.OID)) {
-		return "", false, sqlstate.Errorf(sqlstate.UndefinedObject, `operator class "%s" does not exist for access method "%s"`,
+		return "", false, sqlstate.Errorf(sqlstate.UndefinedObject,
+			`operator class "%s" does not exist for access method "%s"`,
 			strings.Join(names, "."), method)
 	}
 	if !c.IsFor(typ) && !builtin.BinaryCoercible(typ, c.Takes) {
-		return "", false, sqlstate.Errorf(sqlstate.DatatypeMismatch, `operator class "%s" does not accept data type %s`, c.Name, pgtypes.Format(typ))
+		return "", false, sqlstate.Errorf(sqlstate.DatatypeMismatch, `operator class "%s" does not accept data type %s`,
+			c.Name, pgtypes.Format(typ))
 	}
 
 	stored = parser.QuoteIdent(c.Name)
@@ -109,5 +115,6 @@ func DescribeOpClass(s Session, oid uint32) string {
 		kind = "family "
 	}
 
-	return "operator " + kind + NameTypes(s, pgtypes.Mark(c.OID)) + " for access method " + builtin.ObjectName("pg_am", c.Method)
+	return "operator " + kind + NameTypes(s, pgtypes.Mark(c.OID)) +
+		" for access method " + builtin.ObjectName("pg_am", c.Method)
 }

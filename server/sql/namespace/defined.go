@@ -109,7 +109,8 @@ func inputEnum(s Session, typ pgtypes.OID, text string) (value, error) {
 		}
 	}
 
-	return value{}, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"", pgtypes.Format(typ), text)
+	return value{}, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"",
+		pgtypes.Format(typ), text)
 }
 
 // EnumValue returns the enum value for a label.

@@ -81,7 +81,8 @@ func memberName(s Session, m builtin.ExtensionMember, oid uint32) string {
 	}
 
 	x, ok := s.Database().Extension(m.Extension)
-	if !ok || (slices.Contains(s.SearchPath(), x.Schema) && (!engine.IsExtensionType(engine.OID(oid)) || ExtensionTypeVisible(s, m.Name))) {
+	if !ok || (slices.Contains(s.SearchPath(), x.Schema) &&
+		(!engine.IsExtensionType(engine.OID(oid)) || ExtensionTypeVisible(s, m.Name))) {
 		return name
 	}
 
@@ -113,7 +114,9 @@ func FunctionByOID(s Session, oid uint32) (*builtin.Function, bool) {
 
 // listedFunctions is like ExtensionFunctions, but returns only the functions that pg_proc lists.
 func listedFunctions(s Session, names []string) []*builtin.Function {
-	return slices.DeleteFunc(ExtensionFunctions(s, names), func(fn *builtin.Function) bool { return fn.Extension != engine.KeysExtension })
+	return slices.DeleteFunc(ExtensionFunctions(s, names), func(fn *builtin.Function) bool {
+		return fn.Extension != engine.KeysExtension
+	})
 }
 
 // ExtensionWithFunction returns the name of the installed extension that has a function with the same schema, name and

@@ -61,7 +61,8 @@ func tableAsType(s Session, names []string) *engine.Table {
 func columnType(s Session, t *parser.TypeName) (engine.OID, error) {
 	last, written := len(t.Names)-1, strings.Join(t.Names, ".")
 	if last > 3 {
-		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "improper %%TYPE reference (too many dotted names): %s", written)
+		return 0, sqlstate.Errorf(sqlstate.SyntaxError,
+			"improper %%TYPE reference (too many dotted names): %s", written)
 	}
 
 	quoted := make([]string, last)
@@ -88,10 +89,12 @@ func columnType(s Session, t *parser.TypeName) (engine.OID, error) {
 	}
 
 	if typ == engine.InvalidOID {
-		return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`, t.Names[last], t.Names[last-1])
+		return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`,
+			t.Names[last], t.Names[last-1])
 	}
 
-	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "type reference %s%%TYPE converted to %s", written, DeclaredTypeName(s, typ)))
+	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "type reference %s%%TYPE converted to %s",
+		written, DeclaredTypeName(s, typ)))
 	return typ, nil
 }
 
@@ -118,7 +121,8 @@ func schemasOfName(s Session, names []string) ([]engine.OID, error) {
 	case len(names) == 1:
 		return s.SearchPath(), nil
 	case len(names) > 3:
-		return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(names, "."))
+		return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s",
+			strings.Join(names, "."))
 	case len(names) == 3 && names[0] != s.Database().Name:
 		return nil, ErrOtherDatabase(strings.Join(names, "."))
 	}
@@ -152,8 +156,10 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 		earlier := list
 		for _, f := range s.Database().FunctionsNamed(schema, name) {
 			inputs := f.InputTypes()
-			if !slices.ContainsFunc(earlier, func(g *engine.Function) bool { return slices.Equal(g.InputTypes(), inputs) }) &&
-				!slices.ContainsFunc(hiding, func(g *builtin.Function) bool { return !g.YieldsToUsers() && HasArguments(g, inputs) }) {
+			if !slices.ContainsFunc(earlier,
+				func(g *engine.Function) bool { return slices.Equal(g.InputTypes(), inputs) }) &&
+				!slices.ContainsFunc(hiding,
+					func(g *builtin.Function) bool { return !g.YieldsToUsers() && HasArguments(g, inputs) }) {
 				list = append(list, f)
 			}
 		}
@@ -165,7 +171,8 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 // BuiltinsByName returns the built-in functions and the functions of extensions that a possibly qualified name can
 // refer to, unless one of the user-defined functions has the same input types.
 func BuiltinsByName(s Session, names []string, defined []*engine.Function) []*builtin.Function {
-	return slices.DeleteFunc(slices.Concat(functionsNamed(names), ExtensionFunctions(s, names)), func(g *builtin.Function) bool {
+	return slices.DeleteFunc(slices.Concat(functionsNamed(names),
+		ExtensionFunctions(s, names)), func(g *builtin.Function) bool {
 		return g.Origin == builtin.LaterPostgres ||
 			slices.ContainsFunc(defined, func(f *engine.Function) bool { return HasArguments(g, f.InputTypes()) })
 	})

@@ -149,10 +149,13 @@ func resolveSimple(s Session, typ pgtypes.OID, text string) (uint32, error) {
 
 	switch typ {
 	case pgtypes.Regconfig:
-		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `text search configuration "%s" does not exist`, strings.Join(names, "."))
+		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `text search configuration "%s" does not exist`,
+			strings.Join(names, "."))
 	case pgtypes.Regdictionary:
-		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `text search dictionary "%s" does not exist`, strings.Join(names, "."))
+		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `text search dictionary "%s" does not exist`,
+			strings.Join(names, "."))
 	}
 
-	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(names, "."))
+	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`,
+		strings.Join(names, "."))
 }

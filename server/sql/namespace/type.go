@@ -58,7 +58,8 @@ func ResolveAny(s Session, t *parser.TypeName) (Declared, error) {
 		arr := pgtypes.ArrayOf(oid)
 		switch {
 		case arr == 0 && d.Domain != 0:
-			return none, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support arrays of domains over array types").At(int(t.Pos))
+			return none, sqlstate.New(sqlstate.FeatureNotSupported,
+				"seqd does not support arrays of domains over array types").At(int(t.Pos))
 		case arr == 0:
 			return none, noType(t)
 		case d.Domain != 0:
@@ -116,7 +117,8 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 	}
 
 	if len(names) > 2 {
-		return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(names, ".")).At(int(t.Pos))
+		return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s",
+			strings.Join(names, ".")).At(int(t.Pos))
 	}
 
 	schema := "pg_catalog"
@@ -179,7 +181,8 @@ func typmodOf(t *parser.TypeName, oid pgtypes.OID) (int32, error) {
 	for i, m := range t.Typmods {
 		c, ok := m.(*parser.Const)
 		if !ok || c.Kind == parser.ConstNull {
-			return -1, sqlstate.New(sqlstate.SyntaxError, "type modifiers must be simple constants or identifiers").At(int(t.Pos))
+			return -1, sqlstate.New(sqlstate.SyntaxError, "type modifiers must be simple constants or identifiers").
+				At(int(t.Pos))
 		}
 
 		n, err := strconv.ParseInt(c.Text, 10, 32)
@@ -196,7 +199,8 @@ func typmodOf(t *parser.TypeName, oid pgtypes.OID) (int32, error) {
 		return -1, sqlstate.CopyAt(err, int(t.Pos))
 	}
 	if mod == -2 {
-		return -1, sqlstate.Errorf(sqlstate.SyntaxError, `type modifier is not allowed for type "%s"`, strings.Join(lastName(t.Names), ".")).At(int(t.Pos))
+		return -1, sqlstate.Errorf(sqlstate.SyntaxError, `type modifier is not allowed for type "%s"`,
+			strings.Join(lastName(t.Names), ".")).At(int(t.Pos))
 	}
 
 	return mod, nil

@@ -137,7 +137,8 @@ type AlterSequenceStmt struct {
 
 // OnlyOwnedBy reports whether the statement has no option other than OWNED BY.
 func (a *AlterSequenceStmt) OnlyOwnedBy() bool {
-	return a.Parameters == nil && !slices.ContainsFunc(a.Options, func(o SeqOption) bool { return o.Kind != SeqOwnedBy })
+	return a.Parameters == nil &&
+		!slices.ContainsFunc(a.Options, func(o SeqOption) bool { return o.Kind != SeqOwnedBy })
 }
 
 // RenameStmt is ALTER object RENAME TO.

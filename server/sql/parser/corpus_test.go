@@ -254,5 +254,10 @@ func (o *oracle) outcome(t *testing.T, sql string) string {
 		pos -= utf8.RuneCountInString(twoMore)
 	}
 
-	return outcome(&sqlstate.Error{Code: sqlstate.Code(e.Code), Message: e.Message, Hint: e.Hint, Position: pos}, o.notices)
+	return outcome(&sqlstate.Error{
+		Code:     sqlstate.Code(e.Code),
+		Message:  e.Message,
+		Hint:     e.Hint,
+		Position: pos,
+	}, o.notices)
 }

@@ -40,7 +40,9 @@ func init() { // Initialized here to avoid a cycle: the functions refer to the m
 		kwCurrentCatalog:   plain((*parser).valueFunction),
 	}
 
-	for _, k := range []kind{kwXmlconcat, kwXmlelement, kwXmlexists, kwXmlforest, kwXmlparse, kwXmlpi, kwXmlroot, kwXmlserialize} {
+	for _, k := range []kind{
+		kwXmlconcat, kwXmlelement, kwXmlexists, kwXmlforest, kwXmlparse, kwXmlpi, kwXmlroot, kwXmlserialize,
+	} {
 		constructs[k] = plain((*parser).xml)
 	}
 }

@@ -48,7 +48,8 @@ func maySetSecret(m *meter.Meter, src string) bool {
 		return true
 	}
 
-	return has("sequence") && (has("secret") || has("shuffled") || (len(src) <= maxLabel && optionList.MatchString(src)))
+	return has("sequence") &&
+		(has("secret") || has("shuffled") || (len(src) <= maxLabel && optionList.MatchString(src)))
 }
 
 // optionList matches the start of a sequence's options, among which a secret can have a misspelled name.
@@ -165,7 +166,8 @@ type secretFinder struct {
 }
 
 // afterRolePassword lists the words that can follow PASSWORD, or its value, in a valid statement about a role.
-var afterRolePassword = strings.Fields(`admin bypassrls connection createdb createrole encrypted in inherit login nobypassrls
+var afterRolePassword = strings.Fields(
+	`admin bypassrls connection createdb createrole encrypted in inherit login nobypassrls
 	nocreatedb nocreaterole noinherit nologin noreplication nosuperuser null password rename replication reset role set superuser
 	sysid user valid with`)
 
@@ -197,7 +199,8 @@ func (f *secretFinder) next(t token) bool {
 	}
 
 	code := literal && HoldsPassword(f.meter, t.text)
-	secret := code || f.inValue || (literal && (f.afterPassword || f.inArguments)) || (f.labels && (f.afterSecret || mayHoldSecret(t)))
+	secret := code || f.inValue || (literal && (f.afterPassword || f.inArguments)) ||
+		(f.labels && (f.afterSecret || mayHoldSecret(t)))
 
 	definesObject := f.last.text == "create" || f.last.text == "alter"
 	f.inRole = f.inRole || (definesObject && (word == "role" || word == "user" || word == "group"))

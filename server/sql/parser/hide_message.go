@@ -119,7 +119,8 @@ func hideToken(message string, statements []string) string {
 
 	// The token may be truncated. After an error of the lexer, the secret is the whole rest of the statement.
 	isToken := func(secret string) bool {
-		return strings.HasPrefix(secret, token) || (len(secret) >= truncatedNameBytes && strings.HasPrefix(token, secret))
+		return strings.HasPrefix(secret, token) ||
+			(len(secret) >= truncatedNameBytes && strings.HasPrefix(token, secret))
 	}
 	for _, src := range statements {
 		if slices.ContainsFunc(secretsOf(src, maxNesting), isToken) {

@@ -57,8 +57,10 @@ func (p *parser) skipUntil(stop func(kind) bool) string {
 
 // usesSQLJSON reports whether upper-case text contains a predicate or a function of SQL/JSON.
 func usesSQLJSON(text string) bool {
-	for _, syntax := range []string{" IS JSON", " IS NOT JSON", "JSON(", "JSON_OBJECT(", "JSON_ARRAY(", "JSON_SERIALIZE(",
-		"JSON_EXISTS(", "JSON_QUERY(", "JSON_VALUE("} {
+	for _, syntax := range []string{
+		" IS JSON", " IS NOT JSON", "JSON(", "JSON_OBJECT(", "JSON_ARRAY(", "JSON_SERIALIZE(",
+		"JSON_EXISTS(", "JSON_QUERY(", "JSON_VALUE(",
+	} {
 		if strings.Contains(text, syntax) {
 			return true
 		}
@@ -69,7 +71,8 @@ func usesSQLJSON(text string) bool {
 
 // sqlJSONFunctions lists the functions whose arguments can have special syntax in PostgreSQL 16 to 18.
 var sqlJSONFunctions = map[string]bool{
-	"json": true, "json_array": true, "json_arrayagg": true, "json_exists": true, "json_object": true, "json_objectagg": true,
+	"json": true, "json_array": true, "json_arrayagg": true, "json_exists": true,
+	"json_object": true, "json_objectagg": true,
 	"json_query": true, "json_serialize": true, "json_table": true, "json_value": true,
 }
 
@@ -85,7 +88,8 @@ func errSQLJSON(construct string, pos Pos) *sqlstate.Error {
 // JSON_ARRAY(1, 2). Otherwise it returns nil.
 func UnsupportedSQLJSON(c *FuncCall) error {
 	name := c.Name[0]
-	if len(c.Name) == 1 && (sqlJSONFunctions[name] || name == "json_scalar") && (name != "json_object" || len(c.Args) == 0) {
+	if len(c.Name) == 1 && (sqlJSONFunctions[name] || name == "json_scalar") &&
+		(name != "json_object" || len(c.Args) == 0) {
 		return errSQLJSON(upper(name), c.Pos)
 	}
 	return nil
@@ -139,9 +143,11 @@ func (p *parser) lenientStmt() (s Statement) {
 	has := func(words string) bool { return strings.Contains(text, words) }
 	feature := ""
 	switch {
-	case (strings.HasPrefix(text, "CREATE INDEX ") || strings.HasPrefix(text, "CREATE UNIQUE INDEX ")) && usesSQLJSON(text):
+	case (strings.HasPrefix(text, "CREATE INDEX ") || strings.HasPrefix(text, "CREATE UNIQUE INDEX ")) &&
+		usesSQLJSON(text):
 		feature = "SQL/JSON syntax"
-	case strings.HasPrefix(text, "ALTER TABLE ") && commas == 0 && has(" ADD CONSTRAINT ") && (has(" WITHOUT OVERLAPS)") || has(", PERIOD ")):
+	case strings.HasPrefix(text, "ALTER TABLE ") && commas == 0 && has(" ADD CONSTRAINT ") &&
+		(has(" WITHOUT OVERLAPS)") || has(", PERIOD ")):
 		feature = "temporal constraints"
 	case strings.HasPrefix(text, "ALTER DEFAULT PRIVILEGES ") && has(" ON LARGE OBJECTS "):
 		feature = "large objects"
@@ -196,7 +202,9 @@ func MayLoad(sql string) (first, later bool) {
 	starts := func(s string) bool {
 		word := strings.ToLower(strings.TrimLeft(s[:min(len(s), mostSpaces)], " \t\n\r\f\v"))
 		return (len(s) > mostSpaces && len(word) < len("insert")) ||
-			slices.ContainsFunc([]string{"insert", "copy", "with", "--", "/*"}, func(w string) bool { return strings.HasPrefix(word, w) })
+			slices.ContainsFunc([]string{"insert", "copy", "with", "--", "/*"}, func(w string) bool {
+				return strings.HasPrefix(word, w)
+			})
 	}
 
 	rest := sql

@@ -149,8 +149,9 @@ func (e *escapes) warnOf(c byte) {
 		hint = `Use the escape string syntax for backslashes, e.g., E'\\'.`
 	}
 
-	e.notices = append(e.notices, sqlstate.Warningf(sqlstate.NonstandardUseOfEscape, "nonstandard use of %s in a string literal", what).
-		WithHint("%s", hint).At(int(e.pos)))
+	e.notices = append(e.notices,
+		sqlstate.Warningf(sqlstate.NonstandardUseOfEscape, "nonstandard use of %s in a string literal", what).
+			WithHint("%s", hint).At(int(e.pos)))
 }
 
 // byte appends a byte that was specified by a numeric escape.

@@ -142,8 +142,10 @@ func (l *lexer) quotedIdent(t *token, from int) (string, *sqlstate.Error) {
 func (l *lexer) unicodeToken(t *token, ident bool) *sqlstate.Error {
 	t.unicode = true
 	if !ident && l.strings.Escapes {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "unsafe use of string constant with Unicode escapes").WithDetail(
-			"String constants with Unicode escapes cannot be used when standard_conforming_strings is off.").At(int(t.pos))
+		return sqlstate.New(sqlstate.FeatureNotSupported, "unsafe use of string constant with Unicode escapes").
+			WithDetail(
+				"String constants with Unicode escapes cannot be used when standard_conforming_strings is off.").
+			At(int(t.pos))
 	}
 	if !ident {
 		return l.plainString(t, t.start+3)

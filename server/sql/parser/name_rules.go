@@ -96,7 +96,8 @@ func (p *parser) qualifiedName() RangeVar {
 // checkedRangeVar converts a dotted name to a RangeVar (makeRangeVarFromQualifiedName).
 func (p *parser) checkedRangeVar(names []string, pos Pos) RangeVar {
 	if len(names) > 3 {
-		p.fail(sqlstate.SyntaxError, pos, "improper qualified name (too many dotted names): %s", strings.Join(names, "."))
+		p.fail(sqlstate.SyntaxError, pos, "improper qualified name (too many dotted names): %s",
+			strings.Join(names, "."))
 	}
 	rv := rangeVarOf(names)
 	rv.Pos = pos
@@ -107,7 +108,8 @@ func (p *parser) checkedRangeVar(names []string, pos Pos) RangeVar {
 // (makeRangeVarFromNameList). A name with more parts is a syntax error.
 func MakeRangeVar(names []string) (RangeVar, error) {
 	if len(names) == 0 || len(names) > 3 {
-		return RangeVar{}, sqlstate.Errorf(sqlstate.SyntaxError, "improper relation name (too many dotted names): %s", strings.Join(names, "."))
+		return RangeVar{}, sqlstate.Errorf(sqlstate.SyntaxError, "improper relation name (too many dotted names): %s",
+			strings.Join(names, "."))
 	}
 	return rangeVarOf(names), nil
 }

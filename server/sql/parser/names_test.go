@@ -59,7 +59,8 @@ func TestNameLists(t *testing.T) {
 		if !slices.Equal(names, c.dotted) || (err == nil) != (c.dotted != nil) {
 			t.Errorf("ParseNameList(%q) = %q, %v", c.in, names, err)
 		}
-		if err != nil && (sqlstate.CodeOf(err) != sqlstate.InvalidName || sqlstate.From(err).Message != "invalid name syntax") {
+		if err != nil &&
+			(sqlstate.CodeOf(err) != sqlstate.InvalidName || sqlstate.From(err).Message != "invalid name syntax") {
 			t.Errorf("ParseNameList(%q): %v", c.in, err)
 		}
 

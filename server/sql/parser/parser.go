@@ -285,5 +285,6 @@ func (p *parser) up(outer int) {
 
 func (p *parser) tooDeep() {
 	p.throw(sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-		WithHint("Expressions can be nested or chained at most %d levels deep, whatever max_stack_depth says.", MaxDepth))
+		WithHint("Expressions can be nested or chained at most %d levels deep, whatever max_stack_depth says.",
+			MaxDepth))
 }

@@ -395,7 +395,12 @@ func (p *parser) searchAndCycle(c *CommonTableExpr) {
 	}
 
 	if at := p.tok.pos; p.got(kwCycle) {
-		c.Cycle = &CycleClause{Columns: p.nameList(), Value: &Const{Kind: ConstBool, Text: "t"}, Default: &Const{Kind: ConstBool, Text: "f"}, Pos: at}
+		c.Cycle = &CycleClause{
+			Columns: p.nameList(),
+			Value:   &Const{Kind: ConstBool, Text: "t"},
+			Default: &Const{Kind: ConstBool, Text: "f"},
+			Pos:     at,
+		}
 		p.want(kwSet)
 		c.Cycle.Mark = p.colID()
 

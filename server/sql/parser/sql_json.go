@@ -83,7 +83,8 @@ func (t *translation) original(pos Pos) Pos {
 
 // startsSQLJSON reports whether the call of the name just read must be parsed by sqlJSONCall.
 func (p *parser) startsSQLJSON(name []string) bool {
-	if p.json == nil || p.json.edits == nil || len(name) != 1 || p.src[p.prevEnd-1] == '"' || p.src[p.prevEnd-1] == '\'' {
+	if p.json == nil || p.json.edits == nil || len(name) != 1 || p.src[p.prevEnd-1] == '"' ||
+		p.src[p.prevEnd-1] == '\'' {
 		return false
 	}
 	return (name[0] == "json_object" || name[0] == "json_array") && p.peek() != kwVariadic

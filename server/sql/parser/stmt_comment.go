@@ -72,7 +72,11 @@ func (p *parser) commentStmt() Statement {
 }
 
 var namedComments = map[kind]ObjectType{
-	kwSchema: ObjectSchema, kwDatabase: ObjectDatabase, kwRole: ObjectRole, kwTablespace: ObjectTablespace, kwExtension: ObjectExtension,
+	kwSchema:     ObjectSchema,
+	kwDatabase:   ObjectDatabase,
+	kwRole:       ObjectRole,
+	kwTablespace: ObjectTablespace,
+	kwExtension:  ObjectExtension,
 }
 
 // otherComments holds the first keywords of the object kinds for which COMMENT ON is unsupported.

@@ -256,7 +256,8 @@ func (p *parser) references(c *Constraint) {
 		}
 		if columns != nil {
 			name := map[ReferentialAction]string{ActionSetNull: "SET NULL", ActionSetDefault: "SET DEFAULT"}[action]
-			p.fail(sqlstate.FeatureNotSupported, pos, "a column list with %s is only supported for ON DELETE actions", name)
+			p.fail(sqlstate.FeatureNotSupported, pos,
+				"a column list with %s is only supported for ON DELETE actions", name)
 		}
 
 		c.OnUpdate = action
@@ -352,7 +353,8 @@ func (p *parser) tableConstraintBody(c *Constraint) *Constraint {
 
 // skipElement skips the rest of a table element.
 func (p *parser) skipElement() {
-	for parens := 0; parens > 0 || (p.tok.kind != ',' && p.tok.kind != ')' && p.tok.kind != ';' && p.tok.kind != tokEOF); p.advance() {
+	for parens := 0; parens > 0 ||
+		(p.tok.kind != ',' && p.tok.kind != ')' && p.tok.kind != ';' && p.tok.kind != tokEOF); p.advance() {
 		switch p.tok.kind {
 		case '(':
 			parens++

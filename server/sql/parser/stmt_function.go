@@ -202,7 +202,11 @@ func (p *parser) returns(s *CreateFunctionStmt) {
 	p.want('(')
 
 	p.list(func() {
-		s.Params = append(s.Params, FunctionParam{Mode: 't', Name: p.take(p.tok.kind.isTypeFunctionName()), Type: p.functionType()})
+		s.Params = append(s.Params, FunctionParam{
+			Mode: 't',
+			Name: p.take(p.tok.kind.isTypeFunctionName()),
+			Type: p.functionType(),
+		})
 	})
 
 	p.want(')')
@@ -334,12 +338,16 @@ func (p *parser) alterFunction() Statement {
 	case p.gotWords(kwOwner, kwTo):
 		owner := p.roleSpec()
 		s.Owner = &owner
-	case p.tok.kind == kwSet && p.peek() == kwSchema && p.attempt(func() { p.wants(kwSet, kwSchema); s.NewSchema = p.colID() }):
+	case p.tok.kind == kwSet && p.peek() == kwSchema &&
+		p.attempt(func() { p.wants(kwSet, kwSchema); s.NewSchema = p.colID() }):
 	case p.tok.kind == kwDepends, p.tok.kind == kwNo:
 		p.got(kwNo)
 		p.wants(kwDepends, kwOn, kwExtension)
 		p.colID()
-		return &UnsupportedStmt{Tag: "ALTER " + strings.ToUpper(string(s.Object)) + " ... DEPENDS ON EXTENSION", Pos: pos}
+		return &UnsupportedStmt{
+			Tag: "ALTER " + strings.ToUpper(string(s.Object)) + " ... DEPENDS ON EXTENSION",
+			Pos: pos,
+		}
 	default:
 		for o, ok := p.functionOption(); ok; o, ok = p.functionOption() {
 			s.Options = append(s.Options, o)

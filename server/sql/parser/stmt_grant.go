@@ -126,7 +126,11 @@ var allInSchema = map[kind]ObjectType{
 	kwProcedures: ObjectProcedure, kwRoutines: ObjectRoutine,
 }
 
-var functionObjects = map[kind]ObjectType{kwFunction: ObjectFunction, kwProcedure: ObjectProcedure, kwRoutine: ObjectRoutine}
+var functionObjects = map[kind]ObjectType{
+	kwFunction:  ObjectFunction,
+	kwProcedure: ObjectProcedure,
+	kwRoutine:   ObjectRoutine,
+}
 
 // grantTarget parses privilege_target.
 func (p *parser) grantTarget(s *GrantStmt) {

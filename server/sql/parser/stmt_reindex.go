@@ -57,7 +57,9 @@ func (p *parser) reindexStmt() Statement {
 	}
 
 	object := p.tok.kind
-	s.Kind = map[kind]string{kwIndex: "index", kwTable: "table", kwSchema: "schema", kwSystem: "system", kwDatabase: "database"}[object]
+	s.Kind = map[kind]string{
+		kwIndex: "index", kwTable: "table", kwSchema: "schema", kwSystem: "system", kwDatabase: "database",
+	}[object]
 	if s.Kind == "" {
 		p.unexpected()
 	}

@@ -200,8 +200,15 @@ func (p *parser) tableElement() TableElement {
 
 // likeOptions lists the keywords that can follow INCLUDING and EXCLUDING.
 var likeOptions = map[kind]string{
-	kwComments: "comments", kwCompression: "compression", kwConstraints: "constraints", kwDefaults: "defaults",
-	kwIdentity: "identity", kwGenerated: "generated", kwIndexes: "indexes", kwStatistics: "statistics", kwStorage: "storage",
+	kwComments:    "comments",
+	kwCompression: "compression",
+	kwConstraints: "constraints",
+	kwDefaults:    "defaults",
+	kwIdentity:    "identity",
+	kwGenerated:   "generated",
+	kwIndexes:     "indexes",
+	kwStatistics:  "statistics",
+	kwStorage:     "storage",
 }
 
 func (p *parser) tableLike() *TableLike {

@@ -110,7 +110,8 @@ func (p *parser) triggerEvent(s *CreateTriggerStmt) {
 	}
 
 	if slices.Contains(s.Events, event) { // PostgreSQL reports the last token that it has read.
-		p.fail(sqlstate.SyntaxError, last.pos, "duplicate trigger events specified at or near \"%s\"", p.src[last.start:last.end])
+		p.fail(sqlstate.SyntaxError, last.pos, "duplicate trigger events specified at or near \"%s\"",
+			p.src[last.start:last.end])
 	}
 
 	s.Events = append(s.Events, event)

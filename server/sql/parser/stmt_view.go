@@ -105,14 +105,18 @@ func (p *parser) createView() Statement {
 
 func (s *ViewStmt) makeRecursive() {
 	item := CommonTableExpr{Name: s.Name.Name, Columns: s.Columns, Query: s.Query}
-	s.Query = &SelectStmt{With: &WithClause{Recursive: true, CTEs: []CommonTableExpr{item}}, From: []TableRef{&RangeVar{Name: item.Name}}}
+	s.Query = &SelectStmt{
+		With: &WithClause{Recursive: true, CTEs: []CommonTableExpr{item}},
+		From: []TableRef{&RangeVar{Name: item.Name}},
+	}
 	var quoted []string
 	for _, name := range s.Columns {
 		s.Query.Targets = append(s.Query.Targets, ResTarget{Expr: &ColumnRef{Fields: []string{name}}})
 		quoted = append(quoted, QuoteIdent(name))
 	}
 
-	s.Text = fmt.Sprintf("WITH RECURSIVE %s(%s) AS (%s) SELECT %[2]s FROM %[1]s", QuoteIdent(item.Name), strings.Join(quoted, ", "), s.Text)
+	s.Text = fmt.Sprintf("WITH RECURSIVE %s(%s) AS (%s) SELECT %[2]s FROM %[1]s",
+		QuoteIdent(item.Name), strings.Join(quoted, ", "), s.Text)
 }
 
 // ParseWithoutViews is like ParseWith, but skips the queries of views and leaves ViewStmt.Query nil. It is used for

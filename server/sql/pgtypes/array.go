@@ -257,7 +257,8 @@ func (st *Style) parseArray(elem OID, s string) (Value, error) {
 }
 
 func (r *arrayReader) malformed(detail string) error {
-	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed array literal: "%s"`, meter.Excerpt(r.src)).WithDetail("%s", detail)
+	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed array literal: "%s"`, meter.Excerpt(r.src)).
+		WithDetail("%s", detail)
 }
 
 func (r *arrayReader) space() {
@@ -310,7 +311,8 @@ func (r *arrayReader) bounds() ([]Dim, error) {
 
 		dims = append(dims, Dim{Len: int32(h - l + 1), Lower: int32(l)})
 		if len(dims) > MaxDims {
-			return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", len(dims), MaxDims)
+			return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+				"number of array dimensions (%d) exceeds the maximum allowed (%d)", len(dims), MaxDims)
 		}
 
 		r.space()
@@ -332,7 +334,8 @@ func (r *arrayReader) bounds() ([]Dim, error) {
 // level parses one {…}. r.off must be at the opening brace.
 func (r *arrayReader) level(depth int) error {
 	if depth >= MaxDims {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", depth+1, MaxDims)
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"number of array dimensions (%d) exceeds the maximum allowed (%d)", depth+1, MaxDims)
 	}
 
 	if depth == len(r.lens) {

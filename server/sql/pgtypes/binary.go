@@ -76,7 +76,8 @@ func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v 
 		dst = be.AppendUint64(dst, uint64(t.Micros))
 		return be.AppendUint32(dst, uint32(t.Zone)), nil
 	case AclItem:
-		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary output function available for type %s", Format(typ))
+		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction,
+			"no binary output function available for type %s", Format(typ))
 	case Void:
 		return dst, nil
 	}
@@ -265,7 +266,11 @@ func parseBinary(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Valu
 	case Float4:
 		return NewFloat(float64(math.Float32frombits(be.Uint32(b)))), nil
 	case Interval:
-		return NewInterval(IntervalValue{Micros: int64(be.Uint64(b)), Days: int32(be.Uint32(b[8:])), Months: int32(be.Uint32(b[12:]))}), nil
+		return NewInterval(IntervalValue{
+			Micros: int64(be.Uint64(b)),
+			Days:   int32(be.Uint32(b[8:])),
+			Months: int32(be.Uint32(b[12:])),
+		}), nil
 	case Timetz:
 		return NewTimetz(TimetzValue{Micros: int64(be.Uint64(b)), Zone: int32(be.Uint32(b[8:]))}), nil
 	case UUID, Bytea:
@@ -315,7 +320,8 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 	case Void:
 		return NewText(""), nil
 	case Record:
-		return Null(), sqlstate.New(sqlstate.FeatureNotSupported, "input of anonymous composite types is not implemented")
+		return Null(), sqlstate.New(sqlstate.FeatureNotSupported,
+			"input of anonymous composite types is not implemented")
 	}
 
 	if IsReg(typ) {
@@ -336,11 +342,13 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 	}
 
 	if IsTableRow(typ) {
-		return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support binary input for the row type %s", Format(typ)).
+		return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd does not support binary input for the row type %s", Format(typ)).
 			WithHint("Send the parameter in text format.")
 	}
 
-	return Null(), sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary input function available for type %s", Format(typ))
+	return Null(), sqlstate.Errorf(sqlstate.UndefinedFunction,
+		"no binary input function available for type %s", Format(typ))
 }
 
 // fixedSize returns how many bytes the receive function reads, or 0 if that varies.
@@ -402,7 +410,8 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 	case flags > 1:
 		return Null(), sqlstate.New(sqlstate.InvalidBinaryRepresentation, "invalid array flags")
 	case sent != elem:
-		return Null(), sqlstate.Errorf(sqlstate.DatatypeMismatch, "binary data has array element type %d (%s) instead of expected %d (%s)",
+		return Null(), sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"binary data has array element type %d (%s) instead of expected %d (%s)",
 			sent, Format(sent), elem, Format(elem))
 	}
 

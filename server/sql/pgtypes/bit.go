@@ -37,7 +37,8 @@ func parseBits(m *meter.Meter, s string) (Value, error) {
 		}
 		if d >= 1<<size {
 			r, n := utf8.DecodeRuneInString(s[i:])
-			return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `"%s" is not a valid %s digit`, string(r)[:n], what)
+			return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `"%s" is not a valid %s digit`,
+				string(r)[:n], what)
 		}
 
 		m.Tick(4)

@@ -194,11 +194,22 @@ type dateKeyword struct {
 // dateWords holds PostgreSQL's date and time keywords (datetktbl).
 var dateWords = func() map[string]dateKeyword {
 	m := map[string]dateKeyword{
-		"ad": {eraWord, 0}, "bc": {eraWord, 1}, "am": {halfWord, 0}, "pm": {halfWord, 1},
-		"at": {kind: ignoredWord}, "on": {kind: ignoredWord}, "dst": {summerWord, 3600}, "t": {isoTimeWord, 't'},
-		"sept": {monthWord, 9}, "tues": {weekdayWord, 2}, "weds": {weekdayWord, 3}, "thur": {weekdayWord, 4}, "thurs": {weekdayWord, 4},
+		"ad":    {eraWord, 0},
+		"bc":    {eraWord, 1},
+		"am":    {halfWord, 0},
+		"pm":    {halfWord, 1},
+		"at":    {kind: ignoredWord},
+		"on":    {kind: ignoredWord},
+		"dst":   {summerWord, 3600},
+		"t":     {isoTimeWord, 't'},
+		"sept":  {monthWord, 9},
+		"tues":  {weekdayWord, 2},
+		"weds":  {weekdayWord, 3},
+		"thur":  {weekdayWord, 4},
+		"thurs": {weekdayWord, 4},
 	}
-	for i, name := range strings.Fields("january february march april may june july august september october november december") {
+	for i, name := range strings.Fields(
+		"january february march april may june july august september october november december") {
 		m[name] = dateKeyword{monthWord, int64(i + 1)}
 		m[name[:3]] = dateKeyword{monthWord, int64(i + 1)}
 	}
@@ -212,7 +223,8 @@ var dateWords = func() map[string]dateKeyword {
 		m[name] = dateKeyword{kind: reservedWord}
 	}
 
-	for name, unit := range map[string]int64{"d": 'd', "h": 'h', "j": 'j', "jd": 'j', "julian": 'j', "m": 'm', "mm": 'n', "s": 's', "y": 'y', "dow": '?', "doy": '?', "isodow": '?', "isoyear": '?'} {
+	for name, unit := range map[string]int64{"d": 'd', "h": 'h', "j": 'j', "jd": 'j', "julian": 'j', "m": 'm',
+		"mm": 'n', "s": 's', "y": 'y', "dow": '?', "doy": '?', "isodow": '?', "isoyear": '?'} {
 		m[name] = dateKeyword{unitWord, unit}
 	}
 

@@ -34,7 +34,18 @@ func isDefined(oid OID) bool { return oid >= enumTypes && oid < domainTypes+2*ar
 // defined returns the properties of a type for which isDefined is true.
 func defined(oid OID) *Type {
 	base := oid &^ arrayTypes
-	t := &Type{OID: oid, Kind: 'e', Category: 'E', Len: 4, ByVal: true, Align: 'i', Storage: 'p', Delim: ',', BaseTypmod: -1, Format: Mark(base)}
+	t := &Type{
+		OID:        oid,
+		Kind:       'e',
+		Category:   'E',
+		Len:        4,
+		ByVal:      true,
+		Align:      'i',
+		Storage:    'p',
+		Delim:      ',',
+		BaseTypmod: -1,
+		Format:     Mark(base),
+	}
 	if base >= domainTypes {
 		t.Kind = 'd'
 		t.Category = 'U'

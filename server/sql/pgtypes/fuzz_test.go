@@ -8,7 +8,8 @@ import (
 // FuzzParseText checks that no input causes a panic, and that a parsed value survives a round trip through the text and
 // binary formats.
 func FuzzParseText(f *testing.F) {
-	for _, s := range []string{"1", "-12.50e3", "{1,2,{3}}", "[0:1]={a,\"b c\"}", "2024-01-15 10:20:30.5+02", "1 year -2 mons 3 days 04:05:06.7", `\x6162`, "NaN", "t", "P1Y2DT3H", "0x1p4"} {
+	for _, s := range []string{"1", "-12.50e3", "{1,2,{3}}", "[0:1]={a,\"b c\"}", "2024-01-15 10:20:30.5+02",
+		"1 year -2 mons 3 days 04:05:06.7", `\x6162`, "NaN", "t", "P1Y2DT3H", "0x1p4"} {
 		for _, typ := range []OID{Int8, Numeric, Int4Array, TextArray, Timestamptz, Interval, Bytea, Float8, Bool} {
 			f.Add(typ, s)
 		}
@@ -56,7 +57,9 @@ func isUTF8Type(_ OID, s string) bool {
 
 // FuzzParseBinary checks that no input causes a panic, and that every parsed value can be formatted.
 func FuzzParseBinary(f *testing.F) {
-	for _, typ := range []OID{Int8, Numeric, Int4Array, TextArray, Timestamptz, Interval, Text, Float8, Bool, Regclass} {
+	for _, typ := range []OID{
+		Int8, Numeric, Int4Array, TextArray, Timestamptz, Interval, Text, Float8, Bool, Regclass,
+	} {
 		for _, s := range []string{"1", "{1,2}", "2024-01-15"} {
 			if v, err := ParseText(typ, s); err == nil {
 				if b, err := AppendBinary(nil, typ, v); err == nil {

@@ -59,7 +59,8 @@ func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 		if rest == "" {
 			return sqlstate.New(sqlstate.SyntaxError, "syntax error in hstore: unexpected end of string")
 		}
-		return sqlstate.Errorf(sqlstate.SyntaxError, `syntax error in hstore, near "%.1s" at position %d`, rest, len(s)-len(rest))
+		return sqlstate.Errorf(sqlstate.SyntaxError, `syntax error in hstore, near "%.1s" at position %d`,
+			rest, len(s)-len(rest))
 	}
 
 	for rest := skipSpaces(m, s); rest != ""; rest = skipSpaces(m, rest) {

@@ -296,7 +296,8 @@ func parseInetBinary(typ OID, b []byte) (Value, error) {
 	}
 
 	invalid := func(what string) error {
-		return sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, `invalid %s in external "%s" value`, what, Format(typ))
+		return sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, `invalid %s in external "%s" value`,
+			what, Format(typ))
 	}
 
 	size := map[byte]int{2: 4, 3: 16}[b[0]]

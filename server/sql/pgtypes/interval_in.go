@@ -57,9 +57,11 @@ var rangeNames = []struct {
 	mask int32
 	name string
 }{
-	{yearRange, "year"}, {monthRange, "month"}, {dayRange, "day"}, {hourRange, "hour"}, {minuteRange, "minute"}, {secondRange, "second"},
+	{yearRange, "year"}, {monthRange, "month"}, {dayRange, "day"}, {hourRange, "hour"},
+	{minuteRange, "minute"}, {secondRange, "second"},
 	{yearRange | monthRange, "year to month"}, {dayRange | hourRange, "day to hour"},
-	{dayRange | hourRange | minuteRange, "day to minute"}, {dayRange | hourRange | minuteRange | secondRange, "day to second"},
+	{dayRange | hourRange | minuteRange, "day to minute"},
+	{dayRange | hourRange | minuteRange | secondRange, "day to second"},
 	{hourRange | minuteRange, "hour to minute"}, {hourRange | minuteRange | secondRange, "hour to second"},
 	{minuteRange | secondRange, "minute to second"}, {fullRange, ""},
 }
@@ -107,7 +109,8 @@ func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 		return Null(), sqlstate.New(sqlstate.DatetimeFieldOverflow, "interval out of range")
 	}
 
-	return FitInterval(NewInterval(IntervalValue{Micros: sum.micros, Days: int32(sum.days), Months: int32(months)}), typmod)
+	return FitInterval(NewInterval(IntervalValue{Micros: sum.micros, Days: int32(sum.days), Months: int32(months)}),
+		typmod)
 }
 
 // isInfinity reports whether s is the word "infinity", with an optional sign.
@@ -266,7 +269,8 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 	}
 
 	if ago {
-		if a.micros == math.MinInt64 || a.days == math.MinInt32 || a.months == math.MinInt32 || a.years == math.MinInt32 {
+		if a.micros == math.MinInt64 || a.days == math.MinInt32 || a.months == math.MinInt32 ||
+			a.years == math.MinInt32 {
 			return fieldOverflow
 		}
 		a.years = -a.years
@@ -392,7 +396,8 @@ func (a *intervalSum) clock(s string, rng int32, negate bool) dateProblem {
 	}
 
 	a.micros = us
-	if !addMul(&a.micros, h, MicrosPerHour) || !addMul(&a.micros, m, MicrosPerMinute) || !addMul(&a.micros, sec, MicrosPerSecond) {
+	if !addMul(&a.micros, h, MicrosPerHour) || !addMul(&a.micros, m, MicrosPerMinute) ||
+		!addMul(&a.micros, sec, MicrosPerSecond) {
 		return fieldOverflow
 	}
 	if minus || (negate && a.micros > 0) {

@@ -51,7 +51,8 @@ func (a *intervalSum) iso(s string) dateProblem {
 			continue
 		}
 
-		if !fields && (unit == 0 || (unit == 'T' && !clock)) && isoWidth(start) == map[bool]int{false: 8, true: 6}[clock] {
+		if !fields && (unit == 0 || (unit == 'T' && !clock)) &&
+			isoWidth(start) == map[bool]int{false: 8, true: 6}[clock] {
 			if !a.isoPacked(n, f, clock) {
 				return fieldOverflow
 			}
@@ -78,7 +79,8 @@ func (a *intervalSum) isoPacked(n int64, f float64, clock bool) bool {
 		return a.add(high, 0, intervalUnits["hour"]) && a.add(middle, 0, intervalUnits["minute"]) &&
 			a.add(low, 0, intervalUnits["second"]) && a.addMicros(f, 1)
 	}
-	return a.add(high, 0, intervalUnits["year"]) && a.add(middle, 0, intervalUnits["month"]) && a.add(low, f, intervalUnits["day"])
+	return a.add(high, 0, intervalUnits["year"]) && a.add(middle, 0, intervalUnits["month"]) &&
+		a.add(low, f, intervalUnits["day"])
 }
 
 // isoExtended parses y-m-d or h:m:s after the first number has been read. It stores the character that follows the last

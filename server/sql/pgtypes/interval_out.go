@@ -8,7 +8,8 @@ type span struct{ years, months, days, hours, minutes, seconds, micros int64 }
 func fieldsOf(i IntervalValue) span {
 	return span{
 		int64(i.Months / 12), int64(i.Months % 12), int64(i.Days),
-		i.Micros / MicrosPerHour, i.Micros / MicrosPerMinute % 60, i.Micros / MicrosPerSecond % 60, i.Micros % MicrosPerSecond,
+		i.Micros / MicrosPerHour, i.Micros / MicrosPerMinute % 60, i.Micros / MicrosPerSecond % 60,
+		i.Micros % MicrosPerSecond,
 	}
 }
 

@@ -78,7 +78,14 @@ func JSONTree(m *meter.Meter, text string) *jsontree.Node {
 }
 
 // jsonRank orders the kinds as jsonb does: null, string, number, boolean, array, object.
-var jsonRank = [...]int{jsontree.Null: 0, jsontree.String: 1, jsontree.Number: 2, jsontree.Bool: 3, jsontree.Array: 4, jsontree.Object: 5}
+var jsonRank = [...]int{
+	jsontree.Null:   0,
+	jsontree.String: 1,
+	jsontree.Number: 2,
+	jsontree.Bool:   3,
+	jsontree.Array:  4,
+	jsontree.Object: 5,
+}
 
 // compareJSONB orders jsonb values (compareJsonbContainers). A scalar counts as an array of one
 // element, and comes before such an array.
@@ -118,7 +125,8 @@ func compareTokens(m *meter.Meter, a, b jsontree.Token) int {
 		return CompareNumeric(x, y)
 	}
 
-	return cmp.Or(cmp.Compare(jsonRank[a.Kind], jsonRank[b.Kind]), cmp.Compare(a.Items, b.Items), strings.Compare(a.Text, b.Text))
+	return cmp.Or(cmp.Compare(jsonRank[a.Kind], jsonRank[b.Kind]), cmp.Compare(a.Items, b.Items),
+		strings.Compare(a.Text, b.Text))
 }
 
 // EqualJSON reports whether two JSON scalars are equal. Numbers are compared by value.

@@ -285,7 +285,8 @@ func ApplyNumericTypmod(d *apd.Decimal, typmod int32) (*apd.Decimal, error) {
 
 	p, s := NumericTypmod(typmod)
 	if d.Form == apd.Infinite {
-		return nil, numericFieldOverflow(p, s, "A field with precision %d, scale %d cannot hold an infinite value.", p, s)
+		return nil, numericFieldOverflow(p, s,
+			"A field with precision %d, scale %d cannot hold an infinite value.", p, s)
 	}
 
 	r := NumericRound(d, s)
@@ -294,7 +295,8 @@ func ApplyNumericTypmod(d *apd.Decimal, typmod int32) (*apd.Decimal, error) {
 		if p == s {
 			limit = "1"
 		}
-		return nil, numericFieldOverflow(p, s, "A field with precision %d, scale %d must round to an absolute value less than %s.", p, s, limit)
+		return nil, numericFieldOverflow(p, s,
+			"A field with precision %d, scale %d must round to an absolute value less than %s.", p, s, limit)
 	}
 
 	return r, nil

@@ -105,7 +105,8 @@ func parseNumericBinary(b []byte) (Value, error) {
 	scale := int(be.Uint16(b[6:]))
 
 	bad := func(what string) (Value, error) {
-		return Null(), sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, `invalid %s in external "numeric" value`, what)
+		return Null(), sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation,
+			`invalid %s in external "numeric" value`, what)
 	}
 	switch sign {
 	case 0, numericNegative, numericNaN, numericPosInf, numericNegInf:

@@ -70,7 +70,8 @@ func OpaqueIn(typ OID) OID {
 
 // OpaqueError returns the error for an operation, such as "sorting", that needs to interpret an opaque value.
 func OpaqueError(operation string, typ OID) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s for type %s", operation, Format(typ)).
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s for type %s",
+		operation, Format(typ)).
 		WithHint("seqd stores values of this type as text and does not interpret them. Cast the value to text.")
 }
 

@@ -88,7 +88,8 @@ func (t rangeType) canonical(r bounds) ([]bounds, error) {
 }
 
 func (t rangeType) hasSuccessor(v Value) bool {
-	return t.subtype == Int4 || t.subtype == Int8 || (t.subtype == Date && v.num != DateNegInfinity && v.num != DateInfinity)
+	return t.subtype == Int4 || t.subtype == Int8 ||
+		(t.subtype == Date && v.num != DateNegInfinity && v.num != DateInfinity)
 }
 
 func (t rangeType) checkSuccessor(v Value) error {

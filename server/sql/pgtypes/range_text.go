@@ -22,7 +22,8 @@ func (t rangeType) parse(st *Style, s string) ([]bounds, error) {
 		if rest == "" {
 			detail = "Unexpected end of input."
 		}
-		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed multirange literal: "%s"`, s).WithDetail("%s", detail)
+		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed multirange literal: "%s"`, s).
+			WithDetail("%s", detail)
 	}
 
 	rest, ok := cutToken(s, "{")
@@ -65,7 +66,8 @@ func (t rangeType) parse(st *Style, s string) ([]bounds, error) {
 
 func (t rangeType) parseOne(st *Style, s string) ([]bounds, error) {
 	fail := func(detail string) ([]bounds, error) {
-		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed range literal: "%s"`, s).WithDetail("%s", detail)
+		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed range literal: "%s"`, s).
+			WithDetail("%s", detail)
 	}
 
 	rest, empty := cutToken(s, "empty")

@@ -78,7 +78,14 @@ func TestTypesTable(t *testing.T) {
 		}
 	}
 
-	for name, oid := range map[string]OID{"int8": Int8, "numeric": Numeric, "_text": TextArray, "regclass": Regclass, "timestamptz": Timestamptz, "void": Void} {
+	for name, oid := range map[string]OID{
+		"int8":        Int8,
+		"numeric":     Numeric,
+		"_text":       TextArray,
+		"regclass":    Regclass,
+		"timestamptz": Timestamptz,
+		"void":        Void,
+	} {
 		if typ, ok := TypeByName(name); !ok || typ.OID != oid {
 			t.Errorf("%s: %+v, want OID %d", name, typ, oid)
 		}
@@ -132,7 +139,8 @@ func TestRecordedValues(t *testing.T) {
 
 func onServer(c *pgconn.PgConn, typ *Type, literal string) string {
 	query := func(format int16) ([]byte, error) {
-		r := c.ExecParams(context.Background(), "SELECT $1", [][]byte{[]byte(literal)}, []uint32{typ.OID}, nil, []int16{format}).Read()
+		r := c.ExecParams(context.Background(), "SELECT $1",
+			[][]byte{[]byte(literal)}, []uint32{typ.OID}, nil, []int16{format}).Read()
 		if r.Err != nil {
 			return nil, r.Err
 		}

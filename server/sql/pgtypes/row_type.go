@@ -38,7 +38,18 @@ func IsTableRow(oid OID) bool {
 func tableRow(oid OID) *Type {
 	offset := rowArrayOffset(oid)
 	row := oid &^ offset
-	t := &Type{OID: oid, Kind: 'c', Category: 'C', Len: -1, Align: 'd', Storage: 'x', Delim: ',', BaseTypmod: -1, Format: Mark(row), Array: row | offset}
+	t := &Type{
+		OID:        oid,
+		Kind:       'c',
+		Category:   'C',
+		Len:        -1,
+		Align:      'd',
+		Storage:    'x',
+		Delim:      ',',
+		BaseTypmod: -1,
+		Format:     Mark(row),
+		Array:      row | offset,
+	}
 	if oid != row {
 		t.Kind = 'b'
 		t.Category = 'A'
@@ -59,7 +70,8 @@ func ParseRow(text string, n int) ([]Value, error) {
 	}
 
 	malformed := func(detail string) ([]Value, error) {
-		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "malformed record literal: \"%s\"", text).WithDetail("%s", detail)
+		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "malformed record literal: \"%s\"", text).
+			WithDetail("%s", detail)
 	}
 
 	const spaces = " \t\n\r\v\f"

@@ -25,7 +25,8 @@ func HasExtendedValues(typ OID) bool {
 // types that are stored as text, except for xml. They read a "char" above 127 as an empty string.
 func IsExtended(typ OID, v Value) bool {
 	if a := v.Array(); a != nil {
-		return HasExtendedValues(a.Elem) && slices.ContainsFunc(a.Elems, func(e Value) bool { return IsExtended(a.Elem, e) })
+		return HasExtendedValues(a.Elem) &&
+			slices.ContainsFunc(a.Elems, func(e Value) bool { return IsExtended(a.Elem, e) })
 	}
 	return !v.IsNull() && ((typ == Char && v.Char() >= utf8.RuneSelf) || (storedAsText(typ) && typ != XML))
 }

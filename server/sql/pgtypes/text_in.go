@@ -74,7 +74,8 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 // Meter, unless it only returns the text.
 func hasLargeValues(typ OID) bool {
 	switch typ {
-	case Text, Varchar, Unknown, Cstring, BPChar, Refcursor, Citext, CitextUnicode, Name, Char, Bytea, JSON, JSONB, Bit, Varbit:
+	case Text, Varchar, Unknown, Cstring, BPChar, Refcursor, Citext, CitextUnicode,
+		Name, Char, Bytea, JSON, JSONB, Bit, Varbit:
 		return true
 	case Int2Vector, OidVector:
 		return false
@@ -107,7 +108,8 @@ func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
 	case JSONB:
 		return ParseJSONB(m, s)
 	case Record:
-		return Null(), sqlstate.New(sqlstate.FeatureNotSupported, "input of anonymous composite types is not implemented")
+		return Null(), sqlstate.New(sqlstate.FeatureNotSupported,
+			"input of anonymous composite types is not implemented")
 	case Int2Vector:
 		return parseVector(Int2, s)
 	case OidVector:
@@ -134,7 +136,8 @@ func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
 }
 
 func invalidSyntax(typ, s string) error {
-	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid input syntax for type %s: "%s"`, typ, meter.Excerpt(s))
+	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid input syntax for type %s: "%s"`,
+		typ, meter.Excerpt(s))
 }
 
 func outOfRange(typ, s string) error {
@@ -251,7 +254,8 @@ func ParseReg(typ OID, s string) (Value, error) {
 		return NewReg(v.OID(), ""), nil
 	}
 
-	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot convert a name to type %s without access to the catalog", Format(typ))
+	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported,
+		"cannot convert a name to type %s without access to the catalog", Format(typ))
 }
 
 // IsRegNumber reports whether the input of a reg… type is a numeric OID, that is, consists only of digits.

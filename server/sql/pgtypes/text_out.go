@@ -23,7 +23,8 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 		return strconv.AppendInt(dst, v.num, 10)
 	case XID8:
 		return strconv.AppendUint(dst, uint64(v.num), 10)
-	case Text, Varchar, Unknown, Name, Cstring, JSON, JSONB, BPChar, Refcursor, AclItem, Bit, Varbit, TID, Inet, Cidr, Char, PgSnapshot, TxidSnapshot:
+	case Text, Varchar, Unknown, Name, Cstring, JSON, JSONB, BPChar, Refcursor, AclItem, Bit,
+		Varbit, TID, Inet, Cidr, Char, PgSnapshot, TxidSnapshot:
 		return append(dst, v.Text()...)
 	case XML:
 		return append(dst, xmlOutput(v.Text())...)
@@ -69,7 +70,8 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 
 // TextOf is like AppendText, but returns a string.
 func (s *Style) TextOf(typ OID, v Value) string {
-	if !v.Refers() && v.num == 0 && v.Text() != "" && typ != Bytea && typ != UUID && typ != XML && !isDateTimeRange(typ) {
+	if !v.Refers() && v.num == 0 && v.Text() != "" && typ != Bytea && typ != UUID &&
+		typ != XML && !isDateTimeRange(typ) {
 		return v.Text()
 	}
 	return meter.String(s.AppendText(nil, typ, v))
@@ -103,7 +105,9 @@ func (s *Style) appendPart(m *meter.Meter, dst []byte, typ OID, v Value) []byte 
 	case a != nil:
 		return s.appendArray(m, dst, a)
 	case typ == Bytea && s.Escape:
-		return m.Write(dst, m.Map(v.Text(), func(chunk string) string { return meter.String(appendEscaped(nil, chunk)) }))
+		return m.Write(dst, m.Map(v.Text(), func(chunk string) string {
+			return meter.String(appendEscaped(nil, chunk))
+		}))
 	case typ == Bytea:
 		dst = append(meter.Reserve(m, dst, 2+2*len(v.Text())), `\x`...)
 		for chunk := range m.Chunks(v.Text()) {

@@ -53,7 +53,11 @@ func (v Value) kind() kind { return kind(v.tag) }
 
 // newScalar returns a value that consists of a number and a text.
 func newScalar(num int64, text string) Value {
-	return Value{num: num, ptr: unsafe.Pointer(unsafe.StringData(text)), tag: uint64(len(text))<<kindBits | uint64(kindScalar)}
+	return Value{
+		num: num,
+		ptr: unsafe.Pointer(unsafe.StringData(text)),
+		tag: uint64(len(text))<<kindBits | uint64(kindScalar),
+	}
 }
 
 // newReference returns a value that points to data. The kind must be the one for type T.
@@ -269,5 +273,6 @@ func (v Value) Same(w Value) bool {
 	}
 
 	a, b := v.Array(), w.Array()
-	return a != nil && b != nil && a.Elem == b.Elem && slices.Equal(a.Dims, b.Dims) && slices.EqualFunc(a.Elems, b.Elems, Value.Same)
+	return a != nil && b != nil && a.Elem == b.Elem && slices.Equal(a.Dims, b.Dims) &&
+		slices.EqualFunc(a.Elems, b.Elems, Value.Same)
 }

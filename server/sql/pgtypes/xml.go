@@ -11,7 +11,8 @@ import (
 // xmlDeclaration matches an XML declaration. Its groups are the quoted version and the quoted value of standalone.
 var xmlDeclaration = sync.OnceValue(func() *regexp.Regexp {
 	const value = `\s*=\s*("[^"]*"|'[^']*')`
-	return regexp.MustCompile(`^<\?xml\s+version` + value + `(?:\s+encoding\s*=\s*(?:"[^"]*"|'[^']*'))?(?:\s+standalone` + value + `)?\s*\?>`)
+	return regexp.MustCompile(`^<\?xml\s+version` + value +
+		`(?:\s+encoding\s*=\s*(?:"[^"]*"|'[^']*'))?(?:\s+standalone` + value + `)?\s*\?>`)
 })
 
 // xmlOutput returns an xml value as it is sent to a client. The encoding in the XML declaration is removed, because

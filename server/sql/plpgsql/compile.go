@@ -44,7 +44,11 @@ func must[T any](v T, err error) T {
 
 func compile(s spi.Session, call *spi.Call, signature string, validating bool) (*Program, error) {
 	fn := call.Function
-	c := &compiler{s: s, validating: validating, program: &Program{function: fn, signature: signature, result: call.Result}}
+	c := &compiler{
+		s:          s,
+		validating: validating,
+		program:    &Program{function: fn, signature: signature, result: call.Result},
+	}
 	c.text = fn.Body
 	var account budget.Account
 	account.Reset(s.Budget())
@@ -67,7 +71,8 @@ func compile(s spi.Session, call *spi.Call, signature string, validating bool) (
 		return nil, e
 	}
 
-	return nil, spi.WithContext(e, fmt.Sprintf(`compilation of PL/pgSQL function "%s" near line %d`, fn.Name, c.lastLine()))
+	return nil, spi.WithContext(e, fmt.Sprintf(`compilation of PL/pgSQL function "%s" near line %d`,
+		fn.Name, c.lastLine()))
 }
 
 // function compiles the whole body.
@@ -99,11 +104,18 @@ func (c *compiler) function(call *spi.Call) (err error) {
 
 // triggerVariables lists the special variables of a trigger function. frame.setTrigger assigns them.
 var triggerVariables = []spi.Field{
-	{Name: "new", Type: recordType}, {Name: "old", Type: recordType},
-	{Name: "tg_name", Type: nameType}, {Name: "tg_when", Type: textType}, {Name: "tg_level", Type: textType},
-	{Name: "tg_op", Type: textType}, {Name: "tg_relid", Type: scalar(pgtypes.Oid)}, {Name: "tg_relname", Type: nameType},
-	{Name: "tg_table_name", Type: nameType}, {Name: "tg_table_schema", Type: nameType},
-	{Name: "tg_nargs", Type: intType}, {Name: "tg_argv", Type: scalar(pgtypes.TextArray)},
+	{Name: "new", Type: recordType},
+	{Name: "old", Type: recordType},
+	{Name: "tg_name", Type: nameType},
+	{Name: "tg_when", Type: textType},
+	{Name: "tg_level", Type: textType},
+	{Name: "tg_op", Type: textType},
+	{Name: "tg_relid", Type: scalar(pgtypes.Oid)},
+	{Name: "tg_relname", Type: nameType},
+	{Name: "tg_table_name", Type: nameType},
+	{Name: "tg_table_schema", Type: nameType},
+	{Name: "tg_nargs", Type: intType},
+	{Name: "tg_argv", Type: scalar(pgtypes.TextArray)},
 }
 
 // parameters declares the variables of the outermost scope.
@@ -125,18 +137,21 @@ func (c *compiler) parameters(call *spi.Call) {
 		}
 		return
 	case isPseudoType(p.result.OID) && !p.returnsVoid():
-		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot return type %s", c.s.TypeName(p.result)))
+		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot return type %s",
+			c.s.TypeName(p.result)))
 	}
 
 	for i, param := range fn.Params {
 		if isPseudoType(call.Params[i].OID) {
-			throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot accept type %s", c.s.TypeName(call.Params[i])))
+			throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot accept type %s",
+				c.s.TypeName(call.Params[i])))
 		}
 
 		v := c.declare("$"+strconv.Itoa(i+1), call.Params[i])
 		if param.Name != "" {
 			if _, taken := c.visible.scope.names[param.Name]; taken {
-				throw(sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, `parameter name "%s" used more than once`, param.Name))
+				throw(sqlstate.Errorf(sqlstate.InvalidFunctionDefinition,
+					`parameter name "%s" used more than once`, param.Name))
 			}
 			v.name = param.Name
 			c.alias(param.Name, v)
@@ -165,7 +180,11 @@ func isPseudoType(oid pgtypes.OID) bool {
 }
 
 // conflictRules lists the values of plpgsql.variable_conflict.
-var conflictRules = map[string]spi.Conflict{"error": spi.Ambiguous, "use_variable": spi.UseVariable, "use_column": spi.UseColumn}
+var conflictRules = map[string]spi.Conflict{
+	"error":        spi.Ambiguous,
+	"use_variable": spi.UseVariable,
+	"use_column":   spi.UseColumn,
+}
 
 // options compiles the directives at the start of a body, such as #variable_conflict. Their defaults are settings.
 func (c *compiler) options() {
@@ -227,5 +246,6 @@ func (c *compiler) unsupported(feature, hint string) {
 }
 
 func (c *compiler) rejectCursor() {
-	c.unsupported("cursors are not supported in PL/pgSQL", "Use FOR … IN query LOOP to read the rows of a query one at a time.")
+	c.unsupported("cursors are not supported in PL/pgSQL",
+		"Use FOR … IN query LOOP to read the rows of a query one at a time.")
 }

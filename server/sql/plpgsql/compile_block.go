@@ -120,10 +120,12 @@ func (c *compiler) declaration(b *block) {
 	constant := c.accept("constant")
 	typ := c.dataType()
 	if isPseudoType(typ.OID) {
-		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, `variable "%s" has pseudo-type %s`, name.Text, c.s.TypeName(typ)))
+		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, `variable "%s" has pseudo-type %s`,
+			name.Text, c.s.TypeName(typ)))
 	}
 	if c.sees("collate") {
-		c.unsupported("COLLATE is not supported in a declaration", "Put the COLLATE clause in the expressions that use the variable.")
+		c.unsupported("COLLATE is not supported in a declaration",
+			"Put the COLLATE clause in the expressions that use the variable.")
 	}
 
 	not := c.peek()
@@ -135,7 +137,8 @@ func (c *compiler) declaration(b *block) {
 	if c.accept(":=", "=", "default") {
 		initial = c.expression(";")
 	} else if not.is("not") {
-		throw(c.errorAt(not, sqlstate.NullValueNotAllowed, `variable "%s" must have a default value, since it's declared NOT NULL`, name.Text))
+		throw(c.errorAt(not, sqlstate.NullValueNotAllowed,
+			`variable "%s" must have a default value, since it's declared NOT NULL`, name.Text))
 	}
 
 	c.expect(";")
@@ -212,7 +215,8 @@ func (c *compiler) dataType() spi.Type {
 
 	name, err := parser.ParseTypeName(c.textFrom(first))
 	if err != nil {
-		throw(spi.WithContext(sqlstate.CopyAt(err, c.position(c.list[first])), `invalid type name "`+sqlstate.Clip(c.textFrom(first))+`"`))
+		throw(spi.WithContext(sqlstate.CopyAt(err, c.position(c.list[first])),
+			`invalid type name "`+sqlstate.Clip(c.textFrom(first))+`"`))
 	}
 
 	typ, err := c.s.ResolveType(&name)

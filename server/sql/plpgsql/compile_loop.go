@@ -54,7 +54,9 @@ func (c *compiler) forLoop(at source, label string) statement {
 	}
 
 	c.at = first
-	s := &queryLoop{target: c.loopTarget("loop variable of loop over rows must be a record variable or list of scalar variables")}
+	s := &queryLoop{
+		target: c.loopTarget("loop variable of loop over rows must be a record variable or list of scalar variables"),
+	}
 	c.expect("in")
 
 	s.rows = c.command("loop")
@@ -134,7 +136,8 @@ func (c *compiler) jump(at source) statement {
 		c.next()
 		s.target = c.visible.scope.labeled(label.Text)
 		if s.target == nil {
-			throw(c.errorAt(label, sqlstate.SyntaxError, `there is no label "%s" attached to any block or loop enclosing this statement`, label.Text))
+			throw(c.errorAt(label, sqlstate.SyntaxError,
+				`there is no label "%s" attached to any block or loop enclosing this statement`, label.Text))
 		}
 		if s.flow == flowContinue && !s.target.isLoop {
 			throw(c.errorAt(label, sqlstate.SyntaxError, `block label "%s" cannot be used in CONTINUE`, label.Text))

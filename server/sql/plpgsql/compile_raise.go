@@ -127,7 +127,8 @@ func (c *compiler) diagnostics(at source) statement {
 			c.syntaxError("unrecognized GET DIAGNOSTICS item")
 		}
 		if stacked != s.stacked && name != "pg_context" {
-			throw(c.errorAt(get, sqlstate.SyntaxError, "diagnostics item %s is not allowed in GET %s DIAGNOSTICS", strings.ToUpper(name), area))
+			throw(c.errorAt(get, sqlstate.SyntaxError, "diagnostics item %s is not allowed in GET %s DIAGNOSTICS",
+				strings.ToUpper(name), area))
 		}
 
 		c.next()

@@ -34,7 +34,8 @@ func (c *compiler) skipTo(what string, terminators ...string) {
 			c.syntaxError("mismatched parentheses")
 		}
 		if ended {
-			throw(c.errorAt(c.peek(), sqlstate.SyntaxError, `missing "%s" at end of SQL %s`, strings.ToUpper(terminators[0]), what))
+			throw(c.errorAt(c.peek(), sqlstate.SyntaxError, `missing "%s" at end of SQL %s`,
+				strings.ToUpper(terminators[0]), what))
 		}
 	}
 }
@@ -114,7 +115,8 @@ func (c *compiler) sqlStatement(at source) statement {
 	text := c.textFrom(first)
 	if s.into != nil { // Spaces replace the clause, so that the positions of errors stay correct.
 		blank := strings.Repeat(" ", utf8.RuneCountInString(c.text[intoStart:intoEnd]))
-		text = strings.TrimRight(c.text[c.list[first].Start:intoStart]+blank+c.text[intoEnd:c.list[c.at-1].End], " \t\r\n")
+		text = strings.TrimRight(c.text[c.list[first].Start:intoStart]+blank+c.text[intoEnd:c.list[c.at-1].End],
+			" \t\r\n")
 	}
 
 	s.query = c.newQuery(asStatement, text, first)

@@ -11,7 +11,8 @@ import (
 func (c *compiler) statements() (list []statement) {
 	c.nesting++
 	if c.nesting > maxNesting {
-		throw(c.errorAt(c.peek(), sqlstate.StatementTooComplex, "PL/pgSQL statements are nested more than %d levels deep", maxNesting))
+		throw(c.errorAt(c.peek(), sqlstate.StatementTooComplex,
+			"PL/pgSQL statements are nested more than %d levels deep", maxNesting))
 	}
 
 	c.program.depth = max(c.program.depth, c.nesting)
@@ -177,7 +178,8 @@ func (c *compiler) returnStatement(at source) statement {
 		return &returnStatement{source: at, value: c.expression(";")}
 	case c.sees(";"):
 	case p.function.ReturnsSet:
-		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function returning set").WithHint("Use RETURN NEXT or RETURN QUERY."))
+		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function returning set").
+			WithHint("Use RETURN NEXT or RETURN QUERY."))
 	case !p.returnsVoid():
 		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function with OUT parameters"))
 	case p.function.Procedure:
@@ -201,7 +203,8 @@ func (c *compiler) returnRows(at source, keyword token) statement {
 		return &returnNext{source: at, value: c.expression(";")}
 	}
 	if !c.sees(";") {
-		throw(c.errorAt(c.peek(), sqlstate.DatatypeMismatch, "RETURN NEXT cannot have a parameter in function with OUT parameters"))
+		throw(c.errorAt(c.peek(), sqlstate.DatatypeMismatch,
+			"RETURN NEXT cannot have a parameter in function with OUT parameters"))
 	}
 
 	return &returnNext{source: at}

@@ -37,7 +37,12 @@ func (typesOnly) ResolveType(name *parser.TypeName) (spi.Type, error) {
 }
 
 func validate(body string) error {
-	return Validate(typesOnly{}, &engine.Function{Name: "f", Body: body, Result: engine.OID(pgtypes.Int4), ReturnsSet: true})
+	return Validate(typesOnly{}, &engine.Function{
+		Name:       "f",
+		Body:       body,
+		Result:     engine.OID(pgtypes.Int4),
+		ReturnsSet: true,
+	})
 }
 
 func TestUnsupportedFeaturesAreRejected(t *testing.T) {
@@ -76,7 +81,8 @@ func FuzzCompile(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, body string) {
 		if e := sqlstate.From(validate(body)); e != nil {
-			if (e.Code == sqlstate.InternalError && !strings.Contains(e.Message, "print_strict_params")) || e.InternalPosition > len(body)+1 {
+			if (e.Code == sqlstate.InternalError && !strings.Contains(e.Message, "print_strict_params")) ||
+				e.InternalPosition > len(body)+1 {
 				t.Fatalf("%v at position %d", e, e.InternalPosition)
 			}
 		}

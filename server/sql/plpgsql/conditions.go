@@ -57,7 +57,8 @@ func (h *handler) catches(code sqlstate.Code) bool {
 			if code != sqlstate.QueryCanceled && code != assertFailure {
 				return true
 			}
-		case c == code, c[sqlStateClassLength:] == "000" && strings.HasPrefix(string(code), string(c[:sqlStateClassLength])):
+		case c == code,
+			c[sqlStateClassLength:] == "000" && strings.HasPrefix(string(code), string(c[:sqlStateClassLength])):
 			return true
 		}
 	}

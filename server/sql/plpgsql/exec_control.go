@@ -104,9 +104,14 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 		return typed{}, err
 	}
 
-	partType := spi.Type{OID: pgtypes.ElemOf(array.typ.OID), Typmod: array.typ.Typmod, Domain: pgtypes.ElemOf(array.typ.Domain)}
+	partType := spi.Type{
+		OID:    pgtypes.ElemOf(array.typ.OID),
+		Typmod: array.typ.Typmod,
+		Domain: pgtypes.ElemOf(array.typ.Domain),
+	}
 	if array.typ.OID == pgtypes.JSONB {
-		return typed{}, sqlstate.New(sqlstate.FeatureNotSupported, "assignment to a subscript of jsonb is not supported").
+		return typed{}, sqlstate.New(sqlstate.FeatureNotSupported,
+			"assignment to a subscript of jsonb is not supported").
 			WithHint("Use jsonb_set instead.")
 	}
 	if partType.OID == 0 {
@@ -345,10 +350,12 @@ func (s *arrayLoop) check(f *frame, v typed) error {
 		return sqlstate.New(sqlstate.NullValueNotAllowed, "FOREACH expression must not be null")
 	}
 	if v.value.Array() == nil {
-		return sqlstate.Errorf(sqlstate.DatatypeMismatch, "FOREACH expression must yield an array, not type %s", f.s.TypeName(*v.typ))
+		return sqlstate.Errorf(sqlstate.DatatypeMismatch, "FOREACH expression must yield an array, not type %s",
+			f.s.TypeName(*v.typ))
 	}
 	if dims := len(v.value.Array().Dims); s.slice > dims {
-		return sqlstate.Errorf(sqlstate.ArraySubscriptError, "slice dimension (%d) is out of the valid range 0..%d", s.slice, dims)
+		return sqlstate.Errorf(sqlstate.ArraySubscriptError, "slice dimension (%d) is out of the valid range 0..%d",
+			s.slice, dims)
 	}
 
 	intoArray := false

@@ -14,12 +14,16 @@ import (
 var ErrRaised = errors.New("raised by a function")
 
 // defaultCodes lists the SQLSTATE of RAISE without a condition. It is 00000 for the other levels.
-var defaultCodes = map[sqlstate.Severity]sqlstate.Code{sqlstate.SeverityError: raiseException, sqlstate.SeverityWarning: sqlstate.Warning}
+var defaultCodes = map[sqlstate.Severity]sqlstate.Code{
+	sqlstate.SeverityError:   raiseException,
+	sqlstate.SeverityWarning: sqlstate.Warning,
+}
 
 func (s *raise) exec(f *frame) (flow, error) {
 	if s.again {
 		if f.caught == nil {
-			return flowNext, sqlstate.New(noActiveHandler, "RAISE without parameters cannot be used outside an exception handler")
+			return flowNext, sqlstate.New(noActiveHandler,
+				"RAISE without parameters cannot be used outside an exception handler")
 		}
 		f.reported = f.caught // The error keeps the context of its origin.
 		return flowNext, f.caught
@@ -103,7 +107,8 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 			return nil, sqlstate.New(sqlstate.NullValueNotAllowed, "RAISE statement option cannot be null")
 		}
 		if _, repeated := values[option.name]; repeated {
-			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "RAISE option already specified: %s", strings.ToUpper(option.name))
+			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "RAISE option already specified: %s",
+				strings.ToUpper(option.name))
 		}
 
 		values[option.name] = sqlstate.Clip(text)
@@ -170,7 +175,8 @@ func (s *diagnostics) exec(f *frame) (flow, error) {
 	var caught *sqlstate.Error
 	if s.stacked {
 		if f.caught == nil {
-			return flowNext, sqlstate.New(noActiveHandler, "GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
+			return flowNext, sqlstate.New(noActiveHandler,
+				"GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
 		}
 		caught = spi.WithContext(f.caught, f.s.Stack().Context(1)) // The error has not passed through the callers.
 	}

@@ -17,7 +17,8 @@ func (s *returnStatement) exec(f *frame) (_ flow, err error) {
 		return flowNext, err
 	}
 	if p := f.program; (p.isTrigger() || isRow(&p.result)) && !f.result.value.IsNull() && !isRow(f.result.typ) {
-		return flowNext, sqlstate.New(sqlstate.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
+		return flowNext, sqlstate.New(sqlstate.DatatypeMismatch,
+			"cannot return non-composite value from function returning composite type")
 	}
 
 	return flowReturn, nil
@@ -34,14 +35,16 @@ func (f *frame) returned(explicit bool) (pgtypes.Value, error) {
 	case p.returnsVoid():
 		return pgtypes.NewText(""), nil
 	case !explicit && p.isTrigger():
-		return pgtypes.Null(), sqlstate.New(noReturnStatement, "control reached end of trigger procedure without RETURN")
+		return pgtypes.Null(), sqlstate.New(noReturnStatement,
+			"control reached end of trigger procedure without RETURN")
 	case !explicit:
 		return pgtypes.Null(), sqlstate.New(noReturnStatement, "control reached end of function without RETURN")
 	case p.isTrigger() && f.call.Trigger.Trigger.Type&engine.TriggerRow == 0:
 		return pgtypes.Null(), nil
 	case p.isTrigger():
 		f.activity = exiting
-		return f.conform(f.result, &f.call.Trigger.Row, "returned row structure does not match the structure of the triggering table")
+		return f.conform(f.result, &f.call.Trigger.Row,
+			"returned row structure does not match the structure of the triggering table")
 	}
 
 	f.activity = casting
@@ -86,13 +89,15 @@ func (f *frame) checkFields(got, want []spi.Field, mismatch string) error {
 		w := want[i].Type
 		if g.OID != w.OID || (w.Typmod >= 0 && g.Typmod != w.Typmod) || (w.Domain != 0 && g.Domain != w.Domain) {
 			return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
-				WithDetail("Returned type %s does not match expected type %s in column %d.", f.typeName(g), f.typeName(w), i+1)
+				WithDetail("Returned type %s does not match expected type %s in column %d.",
+					f.typeName(g), f.typeName(w), i+1)
 		}
 	}
 
 	if len(got) != len(want) {
 		return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
-			WithDetail("Number of returned columns (%d) does not match expected column count (%d).", len(got), len(want))
+			WithDetail("Number of returned columns (%d) does not match expected column count (%d).",
+				len(got), len(want))
 	}
 
 	return nil
@@ -122,7 +127,8 @@ func (s *returnNext) exec(f *frame) (flow, error) {
 	case v.value.IsNull():
 		v.value = newRow(want, make([]pgtypes.Value, len(want.Fields)))
 	case !isRow(v.typ):
-		err = sqlstate.New(sqlstate.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
+		err = sqlstate.New(sqlstate.DatatypeMismatch,
+			"cannot return non-composite value from function returning composite type")
 	default:
 		v.value, err = f.conform(v, want, "wrong record type supplied in RETURN NEXT")
 	}

@@ -203,7 +203,8 @@ func (s *callStatement) outputs(procedure *engine.Function) (targets []reference
 			if param.Name != "" {
 				name = `"` + param.Name + `"`
 			}
-			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "procedure parameter %s is an output parameter but corresponding argument is not writable", name)
+			return nil, sqlstate.Errorf(sqlstate.SyntaxError,
+				"procedure parameter %s is an output parameter but corresponding argument is not writable", name)
 		}
 
 		if target.variable.constant {

@@ -112,7 +112,10 @@ func (f *frame) begin() error {
 
 // triggerEvents lists the values of TG_OP.
 var triggerEvents = map[engine.TriggerType]string{
-	engine.TriggerInsert: "INSERT", engine.TriggerUpdate: "UPDATE", engine.TriggerDelete: "DELETE", engine.TriggerTruncate: "TRUNCATE",
+	engine.TriggerInsert:   "INSERT",
+	engine.TriggerUpdate:   "UPDATE",
+	engine.TriggerDelete:   "DELETE",
+	engine.TriggerTruncate: "TRUNCATE",
 }
 
 // setTrigger assigns the variables that triggerVariables lists.
@@ -137,7 +140,8 @@ func (f *frame) setTrigger(t *spi.TriggerData) {
 	}
 
 	for i, value := range [...]pgtypes.Value{
-		t.New, t.Old, text(t.Trigger.Name), text(when), text(level), text(triggerEvents[t.Event]), pgtypes.NewInt(int64(t.Table.OID)),
+		t.New, t.Old, text(t.Trigger.Name), text(when), text(level), text(triggerEvents[t.Event]),
+		pgtypes.NewInt(int64(t.Table.OID)),
 		text(t.Table.Name), text(t.Table.Name), text(t.Schema), pgtypes.NewInt(int64(len(t.Trigger.Args))), arguments,
 	} {
 		c := &f.cells[f.program.trigger[i].index]

@@ -42,7 +42,8 @@ func (q *query) sql() string { return q.prefix() + q.text }
 
 // context returns the query's line in the CONTEXT of a message.
 func (q *query) context() string {
-	return [...]string{"SQL statement", "SQL expression", "PL/pgSQL assignment"}[q.form] + ` "` + sqlstate.Clip(q.shown) + `"`
+	return [...]string{"SQL statement", "SQL expression", "PL/pgSQL assignment"}[q.form] +
+		` "` + sqlstate.Clip(q.shown) + `"`
 }
 
 // discard drops the query's plan.
@@ -291,7 +292,8 @@ func (f *frame) eval(q *query) (typed, error) {
 			f.running = q
 			return typed{}, sqlstate.Errorf(sqlstate.SyntaxError, "assignment source returned %d columns", len(columns))
 		}
-		return typed{}, spi.WithContext(sqlstate.Errorf(sqlstate.SyntaxError, "query returned %d columns", len(columns)), "query: "+q.shown)
+		return typed{}, spi.WithContext(sqlstate.Errorf(sqlstate.SyntaxError, "query returned %d columns",
+			len(columns)), "query: "+q.shown)
 	}
 
 	result := typed{typ: &columns[0].Type}
@@ -305,7 +307,8 @@ func (f *frame) eval(q *query) (typed, error) {
 
 	row, err = r.next()
 	if row != nil {
-		err = spi.WithContext(sqlstate.New(sqlstate.CardinalityViolation, "query returned more than one row"), "query: "+q.shown)
+		err = spi.WithContext(sqlstate.New(sqlstate.CardinalityViolation, "query returned more than one row"),
+			"query: "+q.shown)
 	}
 
 	return result, err

@@ -51,7 +51,11 @@ func rowOf(fields []spi.Field) *spi.Type {
 
 // newRow returns a row value. It keeps the slice of values.
 func newRow(typ *spi.Type, values []pgtypes.Value) pgtypes.Value {
-	row := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(values)), Names: make([]string, len(values)), Fields: values}
+	row := &pgtypes.RecordValue{
+		Types:  make([]pgtypes.OID, len(values)),
+		Names:  make([]string, len(values)),
+		Fields: values,
+	}
 	for i, field := range typ.Fields {
 		row.Types[i] = field.Type.OID
 		row.Names[i] = field.Name
@@ -72,7 +76,8 @@ func fieldsOf(row typed) []pgtypes.Value {
 func (f *frame) fieldIndex(r reference) (int, error) {
 	fields := f.cells[r.variable.index].typ.Fields
 	if fields == nil {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, `record "%s" is not assigned yet`, r.variable.name).
+		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, `record "%s" is not assigned yet`,
+			r.variable.name).
 			WithDetail("The tuple structure of a not-yet-assigned record is indeterminate.")
 	}
 
@@ -108,7 +113,8 @@ func (f *frame) read(r reference) (typed, error) {
 // store sets a variable without any conversion, and charges the memory of the value.
 func (f *frame) store(v *variable, to typed) error {
 	if v.notNull && to.value.IsNull() {
-		return sqlstate.Errorf(sqlstate.NullValueNotAllowed, `null value cannot be assigned to variable "%s" declared NOT NULL`, v.name)
+		return sqlstate.Errorf(sqlstate.NullValueNotAllowed,
+			`null value cannot be assigned to variable "%s" declared NOT NULL`, v.name)
 	}
 	if to.value.Depth() > parser.MaxDepth { // A loop can select a record into itself.
 		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
@@ -187,7 +193,8 @@ func (f *frame) assignRow(target *into, typ *spi.Type, values []pgtypes.Value) (
 	}
 
 	if values != nil && count != len(values) {
-		err := sqlstate.New(sqlstate.DatatypeMismatch, "number of source and target fields in assignment does not match").
+		err := sqlstate.New(sqlstate.DatatypeMismatch,
+			"number of source and target fields in assignment does not match").
 			WithHint("Make sure the query returns the exact list of columns.")
 		if err := f.checkExtra("strict_multi_assignment", err, true); err != nil {
 			return err

@@ -27,7 +27,8 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 
 	if stmt.Into != nil {
 		if q.side {
-			return nil, sqlstate.New(sqlstate.SyntaxError, "INTO is only allowed on first SELECT of UNION/INTERSECT/EXCEPT").At(int(stmt.Into.Pos))
+			return nil, sqlstate.New(sqlstate.SyntaxError,
+				"INTO is only allowed on first SELECT of UNION/INTERSECT/EXCEPT").At(int(stmt.Into.Pos))
 		}
 		return nil, sqlstate.New(sqlstate.SyntaxError, "SELECT ... INTO is not allowed here").At(int(stmt.Into.Pos))
 	}
@@ -226,7 +227,8 @@ func (q *query) deferTargets() {
 
 // compares reports whether ORDER BY or DISTINCT compares the values of a target.
 func (q *query) compares(target int) bool {
-	return (q.distinct && len(q.on) == 0) || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
+	return (q.distinct && len(q.on) == 0) ||
+		slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
 }
 
 // compared returns the result of compares for all targets.
@@ -304,7 +306,13 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 		if domain != 0 && slices.ContainsFunc(rows, func(row []expr) bool { return s.a.domainOf(row[i]) != domain }) {
 			domain = 0
 		}
-		r.columns = append(r.columns, relColumn{name: "column" + itoa(i+1), typ: types[i], typmod: mods[i], domain: domain, slot: base + i})
+		r.columns = append(r.columns, relColumn{
+			name:   "column" + itoa(i+1),
+			typ:    types[i],
+			typmod: mods[i],
+			domain: domain,
+			slot:   base + i,
+		})
 		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, 0)})
 	}
 
@@ -322,7 +330,8 @@ func (s *scope) valuesLists(lists [][]parser.Expr) (rows [][]expr, types []pgtyp
 			return nil, nil, nil, err
 		}
 		if len(rows) > 0 && len(row) != len(rows[0]) {
-			return nil, nil, nil, sqlstate.New(sqlstate.SyntaxError, "VALUES lists must all be the same length").At(int(list[0].Location()))
+			return nil, nil, nil, sqlstate.New(sqlstate.SyntaxError, "VALUES lists must all be the same length").
+				At(int(list[0].Location()))
 		}
 		rows = append(rows, row)
 	}
@@ -381,7 +390,8 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 
 	q.withTies = stmt.WithTies
 	if q.withTies && isNullConst(stmt.Limit) {
-		return sqlstate.New(sqlstate.InvalidRowCountInLimit, "row count cannot be null in FETCH FIRST ... WITH TIES clause")
+		return sqlstate.New(sqlstate.InvalidRowCountInLimit,
+			"row count cannot be null in FETCH FIRST ... WITH TIES clause")
 	}
 
 	return nil

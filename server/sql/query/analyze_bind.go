@@ -19,7 +19,8 @@ func (a *analyzer) bind(c *callExpr) error {
 	}
 
 	if c.Fn.Source == "array_sort" && len(c.Args) > 0 && !ordered(c.Args[0]) {
-		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not identify a comparison function for type %s",
+		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"could not identify a comparison function for type %s",
 			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))
 		return nil
 	}
@@ -103,5 +104,6 @@ func alwaysFailing(err error) *function.Implementation {
 
 // readsDefinition reports whether a built-in function shows a comment, a definition, or whether an object exists.
 func readsDefinition(name string) bool {
-	return strings.HasSuffix(name, "_description") || strings.HasPrefix(name, "to_reg") || (strings.HasPrefix(name, "pg_get_") && strings.HasSuffix(name, "def"))
+	return strings.HasSuffix(name, "_description") || strings.HasPrefix(name, "to_reg") ||
+		(strings.HasPrefix(name, "pg_get_") && strings.HasSuffix(name, "def"))
 }

@@ -116,7 +116,8 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 	if c.SQLSyntax && c.Name[0] == "grouping" {
 		return s.groupingCall(c)
 	}
-	if len(c.Name) == 1 && c.Name[0] == "merge_action" && len(c.Args) == 0 && !c.Star && c.Over == nil && c.Filter == nil {
+	if len(c.Name) == 1 && c.Name[0] == "merge_action" && len(c.Args) == 0 && !c.Star &&
+		c.Over == nil && c.Filter == nil {
 		return s.mergeActionCall(c)
 	}
 
@@ -181,8 +182,10 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 	}
 
 	if !ok {
-		return nil, sqlstate.Errorf(sqlstate.AmbiguousFunction, "function %s is not unique", signature(c.Name, c.ArgNames, given)).
-			WithHint("Could not choose a best candidate function. You might need to add explicit type casts.").At(int(c.Pos))
+		return nil, sqlstate.Errorf(sqlstate.AmbiguousFunction, "function %s is not unique",
+			signature(c.Name, c.ArgNames, given)).
+			WithHint("Could not choose a best candidate function. You might need to add explicit type casts.").
+			At(int(c.Pos))
 	}
 
 	return s.buildCall(c, found, args, filter)
@@ -191,7 +194,8 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 // callArguments analyzes a call's arguments and its FILTER.
 func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err error) {
 	if len(c.Args) > 100 {
-		return nil, nil, sqlstate.Errorf(sqlstate.TooManyArguments, "cannot pass more than %d arguments to a function", 100).At(int(c.Pos))
+		return nil, nil, sqlstate.Errorf(sqlstate.TooManyArguments, "cannot pass more than %d arguments to a function",
+			100).At(int(c.Pos))
 	}
 	if err := checkArgumentNames(c); err != nil {
 		return nil, nil, err
@@ -252,7 +256,8 @@ func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
 		}
 	}
 
-	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist", signature(c.Name, c.ArgNames, inputs)).At(int(c.Pos))
+	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist",
+		signature(c.Name, c.ArgNames, inputs)).At(int(c.Pos))
 	if len(c.OrderBy) > 1 && !c.WithinGroup {
 		return e.WithHint("No aggregate function matches the given name and argument types. Perhaps you misplaced ORDER BY; ORDER BY must appear after all regular arguments of the aggregate.")
 	}
@@ -304,7 +309,8 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 		return s.checkFunctionName(&d, inputs)
 	}
 
-	return sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(c.Name, ".")).At(int(c.Pos))
+	return sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s",
+		strings.Join(c.Name, ".")).At(int(c.Pos))
 }
 
 // reorderNamed moves named arguments (name => value) to their positions, and fills the remaining positions with
@@ -501,19 +507,26 @@ func checkCallForm(c *parser.FuncCall, fn *builtin.Function, filter bool) error 
 	case fn.Kind == 'w' && c.Over == nil:
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "window function %s requires an OVER clause", name).At(at)
 	case fn.Kind == 'f' && c.Star:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", name, name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType, "%s(*) specified, but %s is not an aggregate function",
+			name, name).At(at)
 	case fn.Kind == 'f' && c.Distinct:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "DISTINCT specified, but %s is not an aggregate function", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"DISTINCT specified, but %s is not an aggregate function", name).At(at)
 	case fn.Kind == 'f' && c.WithinGroup:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "WITHIN GROUP specified, but %s is not an aggregate function", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"WITHIN GROUP specified, but %s is not an aggregate function", name).At(at)
 	case fn.Kind == 'f' && len(c.OrderBy) > 0:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "ORDER BY specified, but %s is not an aggregate function", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"ORDER BY specified, but %s is not an aggregate function", name).At(at)
 	case fn.Kind == 'f' && filter:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "FILTER specified, but %s is not an aggregate function", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"FILTER specified, but %s is not an aggregate function", name).At(at)
 	case fn.Kind == 'f' && c.Over != nil:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"OVER specified, but %s is not a window function nor an aggregate function", name).At(at)
 	case fn.Kind == 'a' && len(c.Args) == 0 && !c.Star && !c.WithinGroup:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "%s(*) must be used to call a parameterless aggregate function", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"%s(*) must be used to call a parameterless aggregate function", name).At(at)
 	}
 
 	return nil

@@ -144,7 +144,8 @@ func (a *analyzer) coerceTo(e expr, target pgtypes.OID, typmod int32, ctx coerci
 func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion, at parser.Pos) (expr, error) {
 	source := e.typ()
 	switch target {
-	case source, pgtypes.Any, pgtypes.AnyElement, pgtypes.AnyNonArray, pgtypes.AnyCompatible, pgtypes.AnyCompatibleNonArray:
+	case source, pgtypes.Any, pgtypes.AnyElement, pgtypes.AnyNonArray, pgtypes.AnyCompatible,
+		pgtypes.AnyCompatibleNonArray:
 		return e, nil
 	case pgtypes.AnyArray, pgtypes.AnyEnum, pgtypes.AnyRange, pgtypes.AnyMultirange,
 		pgtypes.AnyCompatibleArray, pgtypes.AnyCompatibleRange, pgtypes.AnyCompatibleMultirange:
@@ -204,8 +205,16 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 
 // castCall builds a call of a cast function. If the function has further parameters, they receive the type modifier and
 // whether the cast is explicit.
-func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ctx coercion, typmod int32, inf info) (expr, error) {
-	c := &callExpr{info: inf, Call: function.Call{Fn: fn}, args: append(make([]expr, 0, len(fn.Args)), e), cast: true, implicit: true}
+func (a *analyzer) castCall(
+	fn *builtin.Function, e expr, target pgtypes.OID, ctx coercion, typmod int32, inf info,
+) (expr, error) {
+	c := &callExpr{
+		info:     inf,
+		Call:     function.Call{Fn: fn},
+		args:     append(make([]expr, 0, len(fn.Args)), e),
+		cast:     true,
+		implicit: true,
+	}
 	if ctx == coerceExplicit {
 		c.implicit = false
 	}
@@ -231,7 +240,9 @@ func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ct
 
 // applyTypmod adds the cast that enforces a type modifier, such as the length in varchar(3), if the type has such a
 // cast (coerce_type_typmod).
-func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coercion, at parser.Pos, changed bool) (expr, error) {
+func (a *analyzer) applyTypmod(
+	e expr, target pgtypes.OID, typmod int32, ctx coercion, at parser.Pos, changed bool,
+) (expr, error) {
 	if typmod < 0 || typmod == e.typmod() {
 		return e, nil
 	}
@@ -255,7 +266,12 @@ func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coe
 			return e, err
 		}
 
-		return &arrayCastExpr{info: info{t: target, mod: typmod, at: leftmost(at, e.pos())}, arg: e, elem: conv, cell: cell}, nil
+		return &arrayCastExpr{
+			info: info{t: target, mod: typmod, at: leftmost(at, e.pos())},
+			arg:  e,
+			elem: conv,
+			cell: cell,
+		}, nil
 	}
 
 	if changed {
@@ -289,7 +305,8 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 	}
 	if pgtypes.IsPolymorphic(target) {
 		// This happens only for a polymorphic array or range type that no argument has resolved.
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot accept a value of type %s", typeName(target)).At(int(c.at))
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot accept a value of type %s", typeName(target)).
+			At(int(c.at))
 	}
 
 	mod := int32(-1)
@@ -350,7 +367,8 @@ func (a *analyzer) toBoolean(e expr, construct string) (expr, error) {
 	}
 
 	if returnsSet(e) {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must not return a set", construct).At(int(e.pos()))
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must not return a set", construct).
+			At(int(e.pos()))
 	}
 
 	return e, nil
@@ -373,7 +391,8 @@ func (a *analyzer) toType(e expr, target pgtypes.OID, construct string) (expr, e
 	}
 
 	if returnsSet(e) {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must not return a set", construct).At(int(e.pos()))
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must not return a set", construct).
+			At(int(e.pos()))
 	}
 
 	return e, nil

@@ -37,7 +37,8 @@ func (s *scope) withClause(w *parser.WithClause) error {
 	names := map[string]bool{}
 	for i, c := range w.CTEs {
 		if names[c.Name] {
-			return sqlstate.Errorf(sqlstate.DuplicateAlias, `WITH query name "%s" specified more than once`, c.Name).At(int(c.Pos))
+			return sqlstate.Errorf(sqlstate.DuplicateAlias, `WITH query name "%s" specified more than once`, c.Name).
+				At(int(c.Pos))
 		}
 		items[i].CommonTableExpr = &w.CTEs[i]
 		names[c.Name] = true
@@ -115,7 +116,8 @@ func (s *scope) withItem(c *withItem) (err error) {
 // changingItem analyzes a data-modifying WITH item. The item runs exactly once, however often it is read.
 func (s *scope) changingItem(c *parser.CommonTableExpr) error {
 	if s.parent != nil {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(int(c.Pos))
+		return sqlstate.New(sqlstate.FeatureNotSupported,
+			"WITH clause containing a data-modifying statement must be at the top level").At(int(c.Pos))
 	}
 
 	item := &cte{name: c.Name, columns: c.Columns, index: len(s.ctes), pos: c.Pos, refs: 1, shared: true}
@@ -133,7 +135,8 @@ func (s *scope) changingItem(c *parser.CommonTableExpr) error {
 // setColumns names the item's columns.
 func (c *cte) setColumns(cols []relColumn) error {
 	if len(c.columns) > len(cols) {
-		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `WITH query "%s" has %d columns available but %d columns specified`,
+		return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+			`WITH query "%s" has %d columns available but %d columns specified`,
 			c.name, len(cols), len(c.columns)).At(int(c.pos))
 	}
 
@@ -182,7 +185,8 @@ func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID, typmod int32) er
 	if c.cols[i].typ == typ && c.cols[i].typmod == typmod {
 		return nil
 	}
-	return sqlstate.Errorf(sqlstate.DatatypeMismatch, `recursive query "%s" column %d has type %s in non-recursive term but type %s overall`,
+	return sqlstate.Errorf(sqlstate.DatatypeMismatch,
+		`recursive query "%s" column %d has type %s in non-recursive term but type %s overall`,
 		c.name, i+1, pgtypes.FormatTypmod(c.cols[i].typ, c.cols[i].typmod), pgtypes.FormatTypmod(typ, typmod)).
 		WithHint("Cast the output of the non-recursive term to the correct type.").At(int(left.pos()))
 }
@@ -201,7 +205,8 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 				continue
 			}
 			if c.change != nil && !c.change.returns {
-				return nil, nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", c.name).At(int(n.Pos))
+				return nil, nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+					"WITH query \"%s\" does not have a RETURNING clause", c.name).At(int(n.Pos))
 			}
 			if c.q != nil { // A recursive self-reference does not count as a reader.
 				c.refs++
@@ -325,7 +330,9 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 	}
 
 	var err error
-	it.state, err = src.cte.reuse.stored(def, func() (rowIterator, error) { return src.cte.q.open(f.execution, def, nil) })
+	it.state, err = src.cte.reuse.stored(def, func() (rowIterator, error) {
+		return src.cte.q.open(f.execution, def, nil)
+	})
 	return it, err
 }
 

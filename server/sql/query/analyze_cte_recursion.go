@@ -50,7 +50,8 @@ func (a *analyzer) orderItems(items []withItem, names map[string]bool) error {
 
 		ready := slices.IndexFunc(items[i:], func(c withItem) bool { return len(c.needs) == 0 })
 		if ready < 0 {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "mutual recursion between WITH items is not implemented").At(int(items[i].Pos))
+			return sqlstate.New(sqlstate.FeatureNotSupported, "mutual recursion between WITH items is not implemented").
+				At(int(items[i].Pos))
 		}
 
 		items[i], items[i+ready] = items[i+ready], items[i]
@@ -73,7 +74,8 @@ func (c *withItem) checkForm() error {
 	}
 
 	lacking := func(at parser.Pos, clause string) error {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s in a recursive query is not implemented", clause).At(int(at))
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s in a recursive query is not implemented",
+			clause).At(int(at))
 	}
 	switch stmt, ok := c.Query.(*parser.SelectStmt); {
 	case c.self == nil:
@@ -81,7 +83,8 @@ func (c *withItem) checkForm() error {
 	case !ok:
 		return invalid(c.Pos, `recursive query "%s" must not contain data-modifying statements`)
 	case stmt.Op != parser.SetOpUnion:
-		return invalid(c.Pos, `recursive query "%s" does not have the form non-recursive-term UNION [ALL] recursive-term`)
+		return invalid(c.Pos,
+			`recursive query "%s" does not have the form non-recursive-term UNION [ALL] recursive-term`)
 	case stmt.OrderBy != nil:
 		return lacking(stmt.OrderBy[0].Expr.Location(), "ORDER BY")
 	case stmt.Offset != nil:

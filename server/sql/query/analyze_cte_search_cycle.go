@@ -67,9 +67,11 @@ func (t *trail) attach(c *cte) error {
 	n := len(c.q.cols)
 	switch {
 	case q.left.op != parser.SetOpNone:
-		return sqlstate.New(sqlstate.FeatureNotSupported, "with a SEARCH or CYCLE clause, the left side of the UNION must be a SELECT")
+		return sqlstate.New(sqlstate.FeatureNotSupported,
+			"with a SEARCH or CYCLE clause, the left side of the UNION must be a SELECT")
 	case q.right.op != parser.SetOpNone:
-		return sqlstate.New(sqlstate.SyntaxError, "with a SEARCH or CYCLE clause, the right side of the UNION must be a SELECT")
+		return sqlstate.New(sqlstate.SyntaxError,
+			"with a SEARCH or CYCLE clause, the right side of the UNION must be a SELECT")
 	}
 
 	if err := t.resolve(c.cols[:n]); err != nil {
@@ -142,11 +144,13 @@ func (t *trail) resolve(own []relColumn) (err error) {
 
 	for i, a := range list {
 		if slices.ContainsFunc(own, func(c relColumn) bool { return c.name == a.name }) {
-			return sqlstate.Errorf(sqlstate.SyntaxError, `%s column name "%s" already used in WITH query column list`, a.role, a.name).At(int(a.at))
+			return sqlstate.Errorf(sqlstate.SyntaxError, `%s column name "%s" already used in WITH query column list`,
+				a.role, a.name).At(int(a.at))
 		}
 		for _, b := range list[:i] {
 			if b.name == a.name {
-				return sqlstate.Errorf(sqlstate.SyntaxError, "%s column name and %s column name are the same", b.role, a.role).At(int(b.at))
+				return sqlstate.Errorf(sqlstate.SyntaxError, "%s column name and %s column name are the same",
+					b.role, a.role).At(int(b.at))
 			}
 		}
 	}
@@ -159,9 +163,11 @@ func columnsNamed(own []relColumn, names []string, clause string, at parser.Pos)
 		found := slices.IndexFunc(own, func(c relColumn) bool { return c.name == name })
 		switch {
 		case found < 0:
-			return nil, sqlstate.Errorf(sqlstate.SyntaxError, `%s column "%s" not in WITH query column list`, clause, name).At(int(at))
+			return nil, sqlstate.Errorf(sqlstate.SyntaxError, `%s column "%s" not in WITH query column list`,
+				clause, name).At(int(at))
 		case slices.Contains(names[:i], name):
-			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `%s column "%s" specified more than once`, clause, name).At(int(at))
+			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `%s column "%s" specified more than once`,
+				clause, name).At(int(at))
 		}
 		out = append(out, own[found])
 	}
@@ -184,10 +190,15 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 		if r := parent[0].Record(); r != nil {
 			depth = r.Fields[0].Int() + 1
 		}
-		first := pgtypes.RecordValue{Names: []string{"*DEPTH*"}, Types: []pgtypes.OID{pgtypes.Int8}, Fields: []value{pgtypes.NewInt(depth)}}
+		first := pgtypes.RecordValue{
+			Names:  []string{"*DEPTH*"},
+			Types:  []pgtypes.OID{pgtypes.Int8},
+			Fields: []value{pgtypes.NewInt(depth)},
+		}
 		out = append(out, withFields(first, t.searchBy, row))
 	default:
-		out = append(out, pgtypes.List(pgtypes.Record, append(stepsOf(parent[0]), withFields(pgtypes.RecordValue{}, t.searchBy, row))))
+		out = append(out, pgtypes.List(pgtypes.Record,
+			append(stepsOf(parent[0]), withFields(pgtypes.RecordValue{}, t.searchBy, row))))
 	}
 
 	if t.cycle == nil {
@@ -197,7 +208,8 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 	steps := stepsOf(parent[len(t.cols)-1])
 	step := withFields(pgtypes.RecordValue{}, t.cycleBy, row)
 	which := t.marks[1]
-	if slices.ContainsFunc(steps, func(v value) bool { return pgtypes.CompareMetered(f.Meter(), pgtypes.Record, v, step) == 0 }) {
+	if slices.ContainsFunc(steps,
+		func(v value) bool { return pgtypes.CompareMetered(f.Meter(), pgtypes.Record, v, step) == 0 }) {
 		which = t.marks[0]
 	}
 

@@ -34,7 +34,8 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 		return value{}, err
 	}
 	if v.IsNull() && e.notNull {
-		return value{}, e.annotate(sqlstate.Errorf(sqlstate.NotNullViolation, "domain %s does not allow null values", pgtypes.Format(e.domain)))
+		return value{}, e.annotate(sqlstate.Errorf(sqlstate.NotNullViolation, "domain %s does not allow null values",
+			pgtypes.Format(e.domain)))
 	}
 
 	old := f.setCell(e.cell.slot, v)
@@ -43,7 +44,8 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 	for _, c := range e.checks {
 		ok, err := c.e.eval(f)
 		if err == nil && !ok.IsNull() && !ok.Bool() {
-			violation := sqlstate.Errorf(sqlstate.CheckViolation, "value for domain %s violates check constraint \"%s\"", pgtypes.Format(e.domain), c.name)
+			violation := sqlstate.Errorf(sqlstate.CheckViolation,
+				"value for domain %s violates check constraint \"%s\"", pgtypes.Format(e.domain), c.name)
 			violation.Constraint = c.name
 			err = e.annotate(violation)
 		}
@@ -233,9 +235,13 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 		}
 
 		_, err = d.eval(f)
-		what := map[sqlstate.Code]string{sqlstate.NotNullViolation: "null values", sqlstate.CheckViolation: "values that violate the new constraint"}[sqlstate.CodeOf(err)]
+		what := map[sqlstate.Code]string{
+			sqlstate.NotNullViolation: "null values",
+			sqlstate.CheckViolation:   "values that violate the new constraint",
+		}[sqlstate.CodeOf(err)]
 		if what != "" {
-			err := sqlstate.Errorf(sqlstate.CodeOf(err), "column \"%s\" of table \"%s\" contains %s", c.Name, table.Name, what)
+			err := sqlstate.Errorf(sqlstate.CodeOf(err), "column \"%s\" of table \"%s\" contains %s",
+				c.Name, table.Name, what)
 			err.Column = c.Name
 			return (&guard{rel: rel}).of(s, err)
 		}
@@ -269,7 +275,8 @@ func (r *execution) CheckInput(text string, typ namespace.Declared) error {
 	}
 
 	a := &analyzer{s: r.Session}
-	e, err := a.coerceTo(&constExpr{info: typed(pgtypes.Unknown, 0), v: pgtypes.NewText(text)}, typ.Type, typ.Typmod, coerceAssignment, 0)
+	e, err := a.coerceTo(&constExpr{info: typed(pgtypes.Unknown, 0), v: pgtypes.NewText(text)},
+		typ.Type, typ.Typmod, coerceAssignment, 0)
 	if e == nil || err != nil {
 		return cmp.Or(err, unsupported("input of type "+pgtypes.Format(typ.Type), 0))
 	}

@@ -224,7 +224,8 @@ func (e *sublinkExpr) resultDomain() pgtypes.OID {
 // castElements converts the elements of ARRAY[…] to a domain one by one, if some of them already have that domain.
 func (a *analyzer) castElements(e expr, domain pgtypes.OID) (err error) {
 	array, ok := e.(*arrayExpr)
-	if !ok || domain == 0 || array.nested || !slices.ContainsFunc(array.args, func(e expr) bool { return a.domainOf(e) == domain }) {
+	if !ok || domain == 0 || array.nested ||
+		!slices.ContainsFunc(array.args, func(e expr) bool { return a.domainOf(e) == domain }) {
 		return nil
 	}
 

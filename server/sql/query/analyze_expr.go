@@ -42,7 +42,12 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &nullTestExpr{info: typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())), arg: arg, not: n.Not, row: isRow(arg.typ())}, nil
+		return &nullTestExpr{
+			info: typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())),
+			arg:  arg,
+			not:  n.Not,
+			row:  isRow(arg.typ()),
+		}, nil
 	case *parser.BooleanTest:
 		return s.booleanTest(n)
 	case *parser.CaseExpr:
@@ -207,7 +212,8 @@ func (s *scope) param(n *parser.ParamRef) (expr, error) {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedParameter, "there is no parameter $%d", n.Number).At(int(n.Pos))
 	}
 	if n.Number > maxParams {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement can have at most %d parameters", maxParams).
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"a statement can have at most %d parameters", maxParams).
 			WithHint("Split the statement, or pass the values in an array.").At(int(n.Pos))
 	}
 
@@ -265,7 +271,12 @@ func (s *scope) booleanTest(n *parser.BooleanTest) (expr, error) {
 		return nil, err
 	}
 
-	return &booleanTestExpr{info: typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())), arg: arg, test: n.Test, not: n.Not}, nil
+	return &booleanTestExpr{
+		info: typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())),
+		arg:  arg,
+		test: n.Test,
+		not:  n.Not,
+	}, nil
 }
 
 // typeCast analyzes x::t (transformTypeCast).
@@ -318,7 +329,8 @@ func (s *scope) collate(n *parser.CollateClause) (expr, error) {
 		return nil, err
 	}
 	if t := arg.typ(); t != pgtypes.Unknown && category(t) != 'S' {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(t)).At(int(n.Pos))
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
+			pgtypes.Format(t)).At(int(n.Pos))
 	}
 
 	switch n.Collation[len(n.Collation)-1] {
@@ -352,8 +364,10 @@ func (s *scope) coalesce(n *parser.CoalesceExpr) (expr, error) {
 func noSets(args []expr, construct string) error {
 	for _, e := range args {
 		if set := lastSet(e); set != nil {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s", construct).
-				WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").At(int(set.pos()))
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"set-returning functions are not allowed in %s", construct).
+				WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").
+				At(int(set.pos()))
 		}
 	}
 
@@ -376,7 +390,8 @@ func (s *scope) minMax(n *parser.MinMaxExpr) (expr, error) {
 		return nil, err
 	}
 	if !ordered(t) {
-		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify a comparison function for type %s", pgtypes.Format(t)).At(int(n.Pos))
+		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify a comparison function for type %s",
+			pgtypes.Format(t)).At(int(n.Pos))
 	}
 
 	return &minMaxExpr{info: info{t: t, mod: mod, at: n.Pos}, least: n.Least, args: args}, nil

@@ -68,7 +68,8 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 		}
 
 		if out.t == 0 || out.elem == 0 {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s", pgtypes.Format(t)).At(int(n.Pos))
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s",
+				pgtypes.Format(t)).At(int(n.Pos))
 		}
 	}
 
@@ -145,7 +146,8 @@ func (s *scope) jsonbSubscripts(e expr, steps []parser.IndirectionStep) (expr, e
 			return nil, err
 		}
 		if text == nil {
-			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "subscript type %s is not supported", pgtypes.Format(key.typ())).
+			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "subscript type %s is not supported",
+				pgtypes.Format(key.typ())).
 				WithHint("jsonb subscript must be coercible to either integer or text.").At(int(key.pos()))
 		}
 
@@ -161,7 +163,8 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 		return nil, pgtypes.OpaqueError("subscripting", t.OID).At(int(e.pos()))
 	}
 	if !ok || t.Elem == 0 || ((t.Len != -1 || t.Category != 'A') && e.typ() != pgtypes.Name) {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting",
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"cannot subscript type %s because it does not support subscripting",
 			pgtypes.Format(e.typ())).At(int(e.pos()))
 	}
 
@@ -214,7 +217,8 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 	}
 
 	if n := len(steps); n > pgtypes.MaxDims {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, pgtypes.MaxDims)
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"number of array dimensions (%d) exceeds the maximum allowed (%d)", n, pgtypes.MaxDims)
 	}
 
 	return out, nil

@@ -28,7 +28,13 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 
 		// (a, b) = (SELECT …) compares with the subquery's row.
 		if sub, ok := n.Right.(*parser.SubLink); ok && ok1 && sub.Kind == parser.SubLinkExpr {
-			return s.sublink(&parser.SubLink{Kind: parser.SubLinkExpr, Test: lr, Op: n.Op, Query: sub.Query, Pos: n.Pos})
+			return s.sublink(&parser.SubLink{
+				Kind:  parser.SubLinkExpr,
+				Test:  lr,
+				Op:    n.Op,
+				Query: sub.Query,
+				Pos:   n.Pos,
+			})
 		}
 
 	case parser.AExprDistinct, parser.AExprNotDistinct:
@@ -85,7 +91,8 @@ func (s *scope) distinctFrom(n *parser.AExpr, left, right expr) (expr, error) {
 		return nil, err
 	}
 	if eq.t != pgtypes.Bool {
-		return nil, sqlstate.New(sqlstate.DatatypeMismatch, "IS DISTINCT FROM requires = operator to yield boolean").At(int(n.Pos))
+		return nil, sqlstate.New(sqlstate.DatatypeMismatch, "IS DISTINCT FROM requires = operator to yield boolean").
+			At(int(n.Pos))
 	}
 
 	return &distinctExpr{info: typed(pgtypes.Bool, eq.at), eq: eq, not: not}, nil
@@ -177,7 +184,8 @@ func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) 
 
 	if len(constants) > 1 {
 		t, _ := commonType(append([]expr{left}, constants...), "")
-		if t != 0 && allReach(append([]expr{left}, constants...), t) && t != pgtypes.Record && pgtypes.ArrayOf(t) != 0 && pgtypes.ElemOf(t) == 0 {
+		if t != 0 && allReach(append([]expr{left}, constants...), t) && t != pgtypes.Record &&
+			pgtypes.ArrayOf(t) != 0 && pgtypes.ElemOf(t) == 0 {
 			arr := &arrayExpr{info: typed(pgtypes.ArrayOf(t), list.Pos), elem: t}
 			for _, e := range constants {
 				if e, err = s.a.toCommon(e, t, "IN"); err != nil {
@@ -420,7 +428,8 @@ func (s *scope) rowOperator(op []string, left, right []expr, at parser.Pos) (exp
 	}
 
 	if name != "=" && name != "<>" && name != "<" && name != "<=" && name != ">" && name != ">=" {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not determine interpretation of row comparison operator %s", name).
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"could not determine interpretation of row comparison operator %s", name).
 			WithHint("Row comparison operators must be associated with btree operator families.").At(int(at))
 	}
 

@@ -57,7 +57,9 @@ func (s *scope) hintAtTarget(err error) error {
 		return err
 	}
 
-	return e.WithDetail("").WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`, target.name)
+	return e.WithDetail("").
+		WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`,
+			target.name)
 }
 
 // checkNames rejects two relations with the same name in FROM (checkNameSpaceConflicts).
@@ -119,7 +121,8 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 		if r.join {
 			what = "join expression"
 		}
-		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `%s "%s" has %d columns available but %d columns specified`,
+		return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+			`%s "%s" has %d columns available but %d columns specified`,
 			what, r.name, len(r.columns), len(a.Columns))
 	}
 
@@ -183,7 +186,8 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 	r.name = s.figureName(n.Functions[0])
 
 	// If the function returns one unnamed column, the table alias also names that column.
-	if n.Alias != nil && len(src.funcs) == 1 && len(src.funcs[0].out) == 0 && len(n.Alias.Columns) == 0 && src.funcs[0].outName() == "" {
+	if n.Alias != nil && len(src.funcs) == 1 && len(src.funcs[0].out) == 0 &&
+		len(n.Alias.Columns) == 0 && src.funcs[0].outName() == "" {
 		r.columns[0].name = n.Alias.Name
 	}
 	if !n.Ordinality && len(r.columns) == 1 && len(src.funcs[0].out) == 0 {
@@ -252,13 +256,20 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 	if len(f.out) > 0 {
 		f.slot = s.newSlots(len(f.out))
 		for i, o := range f.out {
-			r.columns = append(r.columns, relColumn{name: o.name, typ: o.typ, typmod: o.typmod, domain: o.domain, slot: f.slot + i})
+			r.columns = append(r.columns, relColumn{
+				name:   o.name,
+				typ:    o.typ,
+				typmod: o.typmod,
+				domain: o.domain,
+				slot:   f.slot + i,
+			})
 		}
 		return f, nil
 	}
 
 	if e.typ() == pgtypes.Record {
-		return f, sqlstate.New(sqlstate.SyntaxError, `a column definition list is required for functions returning "record"`).At(int(x.Location()))
+		return f, sqlstate.New(sqlstate.SyntaxError,
+			`a column definition list is required for functions returning "record"`).At(int(x.Location()))
 	}
 
 	name := s.figureName(x)
@@ -267,7 +278,13 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 	}
 
 	f.slot = s.newSlots(1)
-	r.columns = append(r.columns, relColumn{name: name, typ: e.typ(), typmod: e.typmod(), domain: s.a.domainOf(e), slot: f.slot})
+	r.columns = append(r.columns, relColumn{
+		name:   name,
+		typ:    e.typ(),
+		typmod: e.typmod(),
+		domain: s.a.domainOf(e),
+		slot:   f.slot,
+	})
 	return f, nil
 }
 
@@ -350,7 +367,13 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 
 		names = append([]*namespaceItem{merged}, names...)
 		if n.UsingAlias != "" {
-			alias := &namespaceItem{name: n.UsingAlias, relVisible: true, join: true, columns: slices.Clone(merged.columns), pos: n.Pos}
+			alias := &namespaceItem{
+				name:       n.UsingAlias,
+				relVisible: true,
+				join:       true,
+				columns:    slices.Clone(merged.columns),
+				pos:        n.Pos,
+			}
 			if err := (&scope{level: &level{names: names}, a: s.a}).checkNames([]*namespaceItem{alias}); err != nil {
 				return nil, nil, err
 			}
@@ -465,7 +488,8 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			return nil, err
 		}
 		if slices.Contains(names[:i], name) {
-			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" appears more than once in USING clause`, name)
+			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn,
+				`column name "%s" appears more than once in USING clause`, name)
 		}
 
 		l, r := visibleColumn(left, name), visibleColumn(right, name)
@@ -474,7 +498,8 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			if countVisible(left, name) == 1 {
 				side = "right"
 			}
-			return nil, sqlstate.Errorf(sqlstate.AmbiguousColumn, `common column name "%s" appears more than once in %s table`, name, side)
+			return nil, sqlstate.Errorf(sqlstate.AmbiguousColumn,
+				`common column name "%s" appears more than once in %s table`, name, side)
 		}
 
 		if l == nil || r == nil {
@@ -482,7 +507,8 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			if l != nil {
 				side = "right"
 			}
-			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" specified in USING clause does not exist in %s table`, name, side)
+			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn,
+				`column "%s" specified in USING clause does not exist in %s table`, name, side)
 		}
 
 		pair := []expr{columnNode(l, nil, 0, 0), columnNode(r, nil, 0, 0)}

@@ -25,7 +25,13 @@ type FunctionParameters interface {
 func bodySession(s Session, f *engine.Function, stmt parser.Statement, bound *namespace.Bindings) *viewSession {
 	// viewSession.stmt is only searched for syntax here, and a WITH item can hold any kind of statement.
 	root := &parser.SelectStmt{With: &parser.WithClause{CTEs: []parser.CommonTableExpr{{Query: stmt}}}}
-	return &viewSession{Session: s, t: &engine.Table{Name: f.Name, View: f.Standard}, stmt: root, bound: bound, function: f}
+	return &viewSession{
+		Session:  s,
+		t:        &engine.Table{Name: f.Name, View: f.Standard},
+		stmt:     root,
+		bound:    bound,
+		function: f,
+	}
 }
 
 // analyzeBound is AnalyzeWith for a statement of a SQL-standard body.

@@ -28,10 +28,13 @@ type grouping struct {
 
 // aggregateCall builds an aggregate call. The aggregate belongs to this query level, unless its arguments refer only to
 // columns of enclosing levels.
-func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID) (expr, error) {
+func (s *scope) aggregateCall(
+	c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID,
+) (expr, error) {
 	impl := function.FindAggregate(fn)
 	if impl == nil && !c.WithinGroup {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).At(int(c.Pos))
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).
+			At(int(c.Pos))
 	}
 
 	if c.Distinct { // DISTINCT compares the arguments, so a literal passed as "any" needs a type.
@@ -40,7 +43,16 @@ func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []e
 		}
 	}
 
-	agg := &aggExpr{info: typed(result, c.Pos), fn: fn, slot: len(s.aggs), args: args, star: c.Star, distinct: c.Distinct, filter: filter, impl: impl}
+	agg := &aggExpr{
+		info:     typed(result, c.Pos),
+		fn:       fn,
+		slot:     len(s.aggs),
+		args:     args,
+		star:     c.Star,
+		distinct: c.Distinct,
+		filter:   filter,
+		impl:     impl,
+	}
 	agg.call = function.Call{Fn: fn, Result: result, Args: typesOf(args)}
 	order := s.aggregateOrder
 	if c.WithinGroup {
@@ -139,7 +151,8 @@ func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windo
 	}
 
 	if len(g.aggs) > 0 && lastRound(q.from) != nil {
-		return sqlstate.New(sqlstate.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(int(g.aggs[0].at))
+		return sqlstate.New(sqlstate.InvalidRecursion,
+			"aggregate functions are not allowed in a recursive query's recursive term").At(int(g.aggs[0].at))
 	}
 
 	return nil
@@ -197,7 +210,8 @@ func (g *grouper) rewrite(e *expr) error {
 		}
 
 		return sqlstate.Errorf(sqlstate.GroupingError,
-			`column "%s" must appear in the GROUP BY clause or be used in an aggregate function`, c.fullName()).At(int(c.at))
+			`column "%s" must appear in the GROUP BY clause or be used in an aggregate function`, c.fullName()).
+			At(int(c.at))
 	}
 
 	var err error
@@ -259,7 +273,8 @@ func (g *grouper) rewriteSubquery(n *sublinkExpr) (err error) {
 
 		err = g.rewrite(&read)
 		if sqlstate.CodeOf(err) == sqlstate.GroupingError {
-			err = sqlstate.Errorf(sqlstate.GroupingError, `subquery uses ungrouped column "%s" from outer query`, here.fullName()).At(int(c.at))
+			err = sqlstate.Errorf(sqlstate.GroupingError, `subquery uses ungrouped column "%s" from outer query`,
+				here.fullName()).At(int(c.at))
 		}
 	})
 

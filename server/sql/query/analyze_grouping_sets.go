@@ -217,7 +217,8 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 		return nil, err
 	}
 	if hasWindow(e) {
-		return nil, sqlstate.New(sqlstate.WindowingError, "window functions are not allowed in GROUP BY").At(int(e.pos()))
+		return nil, sqlstate.New(sqlstate.WindowingError, "window functions are not allowed in GROUP BY").
+			At(int(e.pos()))
 	}
 	if err := needEquality(e.typ(), x.Location()); err != nil {
 		return nil, err
@@ -261,7 +262,8 @@ const groupingMax = 31
 // to.
 func (s *scope) groupingCall(n *parser.FuncCall) (expr, error) {
 	if len(n.Args) > groupingMax {
-		return nil, sqlstate.Errorf(sqlstate.TooManyArguments, "GROUPING must have fewer than %d arguments", groupingMax+1).At(int(n.Pos))
+		return nil, sqlstate.Errorf(sqlstate.TooManyArguments, "GROUPING must have fewer than %d arguments",
+			groupingMax+1).At(int(n.Pos))
 	}
 
 	args, err := s.exprs(n.Args)
@@ -289,7 +291,8 @@ func (g *grouping) bindGrouping(e *groupingExpr) error {
 	for _, a := range e.args {
 		at := slices.IndexFunc(g.keys, func(key expr) bool { return (&sameness{deeper: e.level}).same(key, a) })
 		if at < 0 {
-			return sqlstate.New(sqlstate.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level").At(int(a.pos()))
+			return sqlstate.New(sqlstate.GroupingError,
+				"arguments to GROUPING must be grouping expressions of the associated query level").At(int(a.pos()))
 		}
 		e.keys = append(e.keys, at)
 	}

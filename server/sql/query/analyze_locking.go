@@ -25,7 +25,10 @@ type lockedTable struct {
 }
 
 var lockStrengths = map[string]engine.LockModes{
-	"KEY SHARE": engine.ForKeyShare, "SHARE": engine.ForShare, "NO KEY UPDATE": engine.ForNoKeyUpdate, "UPDATE": engine.ForUpdate,
+	"KEY SHARE":     engine.ForKeyShare,
+	"SHARE":         engine.ForShare,
+	"NO KEY UPDATE": engine.ForNoKeyUpdate,
+	"UPDATE":        engine.ForUpdate,
 }
 
 // Locks returns the statement's name for the error in a read-only transaction, such as "SELECT FOR UPDATE". It
@@ -57,12 +60,15 @@ func (s *scope) locking(stmt *parser.SelectStmt, q *query) error {
 		for _, of := range clause.Of {
 			switch {
 			case of.Schema != "":
-				return sqlstate.Errorf(sqlstate.SyntaxError, "FOR %s must specify unqualified relation names", clause.Strength).At(int(of.Pos))
+				return sqlstate.Errorf(sqlstate.SyntaxError, "FOR %s must specify unqualified relation names",
+					clause.Strength).At(int(of.Pos))
 			case m.found[of.Name]:
 			case slices.ContainsFunc(s.names, func(r *namespaceItem) bool { return r.join && r.name == of.Name }):
 				return m.reject("a join").At(int(of.Pos))
 			default:
-				return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" in FOR %s clause not found in FROM clause", of.Name, clause.Strength).At(int(of.Pos))
+				return sqlstate.Errorf(sqlstate.UndefinedTable,
+					"relation \"%s\" in FOR %s clause not found in FROM clause", of.Name, clause.Strength).
+					At(int(of.Pos))
 			}
 		}
 
@@ -86,7 +92,8 @@ func (m *marker) reject(what string) *sqlstate.Error {
 // query returns the row marks for the named items in a query's FROM clause, or for all items if names is nil.
 func (m *marker) query(q *query, names []parser.RangeVar) ([]rowMark, error) {
 	if what := q.unlockable(); what != "" {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "FOR %s is not allowed with %s", m.clause.Strength, what)
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "FOR %s is not allowed with %s",
+			m.clause.Strength, what)
 	}
 	return m.item(q, q.from, names, false)
 }
@@ -189,7 +196,12 @@ func (m *marker) relation(q *query, src *relationSource) ([]rowMark, error) {
 func (m *marker) needsUpdate(src source) {
 	for _, r := range m.a.reads {
 		if src == r.source || src == r.view {
-			m.a.changes = append(m.a.changes, rowAccess{table: r.relation, privilege: acl.Update, anyColumn: true, as: r.as})
+			m.a.changes = append(m.a.changes, rowAccess{
+				table:     r.relation,
+				privilege: acl.Update,
+				anyColumn: true,
+				as:        r.as,
+			})
 		}
 	}
 }

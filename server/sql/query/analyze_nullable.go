@@ -35,7 +35,9 @@ func (q *query) noteNullExtended(targets []expr) {
 		e := targets[i]
 		omitted := false
 		if key, ok := e.(*groupExpr); ok {
-			e, omitted = key.orig, slices.ContainsFunc(q.group.sets, func(set []int) bool { return !slices.Contains(set, key.slot) })
+			e, omitted = key.orig, slices.ContainsFunc(q.group.sets, func(set []int) bool {
+				return !slices.Contains(set, key.slot)
+			})
 		}
 
 		c, ok := e.(*columnExpr)

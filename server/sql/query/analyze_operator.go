@@ -97,7 +97,8 @@ func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos
 		}
 
 		if s.isTrigramOperator(op, left, right) {
-			err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the operator %s of extension \"pg_trgm\"", name).
+			err := sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				"seqd does not support the operator %s of extension \"pg_trgm\"", name).
 				WithHint("Use the function similarity.").At(int(at))
 			err.Cause = namespace.ErrUndeclared
 			return nil, err
@@ -139,7 +140,8 @@ func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExp
 		return nil, err
 	}
 	if found.Func == nil {
-		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator is only a shell: %s", operatorSignature(op, lt, right.typ())).At(int(at))
+		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator is only a shell: %s",
+			operatorSignature(op, lt, right.typ())).At(int(at))
 	}
 
 	return s.a.operatorCall(found, left, right, at)
@@ -187,7 +189,8 @@ func noOperator(op []string, left, right pgtypes.OID, candidates int, at parser.
 	sig := operatorSignature(op, left, right)
 	if candidates > 1 {
 		return sqlstate.Errorf(sqlstate.AmbiguousFunction, "operator is not unique: %s", sig).
-			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.").At(int(at))
+			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.").
+			At(int(at))
 	}
 
 	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "operator does not exist: %s", sig).At(int(at))
@@ -205,7 +208,8 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	if rt != pgtypes.Unknown {
 		elem = pgtypes.ElemOf(rt)
 		if elem == 0 {
-			return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(int(at))
+			return nil, sqlstate.New(sqlstate.WrongObjectType,
+				"op ANY/ALL (array) requires array on right side").At(int(at))
 		}
 	}
 
@@ -214,10 +218,12 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 		return nil, err
 	}
 	if found.Result != pgtypes.Bool {
-		return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires operator to yield boolean").At(int(at))
+		return nil, sqlstate.New(sqlstate.WrongObjectType,
+			"op ANY/ALL (array) requires operator to yield boolean").At(int(at))
 	}
 
-	actual, _, err := bindPolymorphic([]pgtypes.OID{left.typ(), elem}, []pgtypes.OID{found.Left, found.Right}, found.Result)
+	actual, _, err := bindPolymorphic([]pgtypes.OID{left.typ(), elem},
+		[]pgtypes.OID{found.Left, found.Right}, found.Result)
 	if err != nil {
 		return nil, err
 	}
@@ -228,17 +234,29 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	// The operator takes an element, so derive the array type from the resolved element type.
 	want := pgtypes.ArrayOf(actual[1])
 	if want == 0 {
-		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s", pgtypes.Format(actual[1])).At(int(at))
+		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s",
+			pgtypes.Format(actual[1])).At(int(at))
 	}
 	if right, err = s.a.coerce(right, want, -1, coerceImplicit, 0); err != nil {
 		return nil, err
 	}
 
 	cell := &cellExpr{info: typed(actual[1], right.pos()), slot: s.a.newCell()}
-	c := &callExpr{info: typed(pgtypes.Bool, at), Call: function.Call{Fn: found.Func}, args: []expr{left, cell}, op: found.Name}
+	c := &callExpr{
+		info: typed(pgtypes.Bool, at),
+		Call: function.Call{Fn: found.Func},
+		args: []expr{left, cell},
+		op:   found.Name,
+	}
 	if err := s.a.bind(c); err != nil {
 		return nil, sqlstate.CopyAt(err, int(at))
 	}
 
-	return &arrayOpExpr{info: typed(pgtypes.Bool, leftmost(at, left.pos())), call: c, cell: cell, arr: right, all: all}, nil
+	return &arrayOpExpr{
+		info: typed(pgtypes.Bool, leftmost(at, left.pos())),
+		call: c,
+		cell: cell,
+		arr:  right,
+		all:  all,
+	}, nil
 }

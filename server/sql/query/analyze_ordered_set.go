@@ -73,13 +73,17 @@ func checkWithinGroup(c *parser.FuncCall, fn *builtin.Function, args []expr) err
 	case fn.Kind != 'a':
 		return nil
 	case !ordered && c.WithinGroup:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "%s is not an ordered-set aggregate, so it cannot have WITHIN GROUP", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"%s is not an ordered-set aggregate, so it cannot have WITHIN GROUP", name).At(at)
 	case ordered && !c.WithinGroup:
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", name).At(at)
+		return sqlstate.Errorf(sqlstate.WrongObjectType,
+			"WITHIN GROUP is required for ordered-set aggregate %s", name).At(at)
 	case ordered && c.Over != nil:
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "OVER is not supported for ordered-set aggregate %s", name).At(at)
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"OVER is not supported for ordered-set aggregate %s", name).At(at)
 	case set.hypothetical && len(args) != 2*len(c.OrderBy):
-		return sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist", signature(c.Name, c.ArgNames, typesOf(args))).
+		return sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist",
+			signature(c.Name, c.ArgNames, typesOf(args))).
 			WithHint("To use the hypothetical-set aggregate %s, the number of hypothetical direct arguments (here %d) must match the number of ordering columns (here %d).",
 				name, len(args)-len(c.OrderBy), len(c.OrderBy)).At(at)
 	}

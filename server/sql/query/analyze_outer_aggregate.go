@@ -25,7 +25,8 @@ func (s *scope) outerAggregate(c *parser.FuncCall, level int, here *aggExpr) (ex
 
 	for _, d := range here.direct {
 		if e := firstReference(d, func(_ expr, l int) bool { return l < level }); e != nil {
-			return nil, sqlstate.New(sqlstate.GroupingError, "outer-level aggregate cannot contain a lower-level variable in its direct arguments").At(int(e.pos()))
+			return nil, sqlstate.New(sqlstate.GroupingError,
+				"outer-level aggregate cannot contain a lower-level variable in its direct arguments").At(int(e.pos()))
 		}
 	}
 
@@ -104,7 +105,8 @@ func noAggregates(e expr, clause string) error {
 // noVariables rejects an expression that refers to a column of its own query level.
 func noVariables(e expr, clause string) error {
 	if found := firstReference(e, func(e expr, level int) bool { return level == 0 && isColumn(e) }); found != nil {
-		return sqlstate.Errorf(sqlstate.InvalidColumnReference, "argument of %s must not contain variables", clause).At(int(found.pos()))
+		return sqlstate.Errorf(sqlstate.InvalidColumnReference, "argument of %s must not contain variables", clause).
+			At(int(found.pos()))
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 			case !pgtypes.IsEnum(in):
 				return "type matched to anyenum is not an enum type: " + pgtypes.Format(in), ""
 			case b.elem != 0 && b.elem != in:
-				return `arguments declared "anyelement" are not all alike`, pgtypes.Format(b.elem) + " versus " + pgtypes.Format(in)
+				return `arguments declared "anyelement" are not all alike`, pgtypes.Format(b.elem) +
+					" versus " + pgtypes.Format(in)
 			default:
 				b.elem = in
 			}
@@ -43,7 +44,8 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 				continue
 			}
 			if b.elem != 0 && b.elem != in {
-				return `arguments declared "anyelement" are not all alike`, pgtypes.Format(b.elem) + " versus " + pgtypes.Format(in)
+				return `arguments declared "anyelement" are not all alike`, pgtypes.Format(b.elem) +
+					" versus " + pgtypes.Format(in)
 			}
 
 			b.elem = in
@@ -54,7 +56,8 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 				continue
 			}
 			if b.array != 0 && b.array != in {
-				return `arguments declared "anyarray" are not all alike`, pgtypes.Format(b.array) + " versus " + pgtypes.Format(in)
+				return `arguments declared "anyarray" are not all alike`, pgtypes.Format(b.array) +
+					" versus " + pgtypes.Format(in)
 			}
 			b.array = in
 
@@ -82,7 +85,8 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 
 		case pgtypes.AnyRange, pgtypes.AnyMultirange, pgtypes.AnyCompatibleRange, pgtypes.AnyCompatibleMultirange:
 			if in != pgtypes.Unknown {
-				return "argument declared " + typeName(target) + " is not a range type but type " + pgtypes.Format(in), ""
+				return "argument declared " + typeName(target) +
+					" is not a range type but type " + pgtypes.Format(in), ""
 			}
 			b.unknown = true
 		}
@@ -160,7 +164,9 @@ func genericConsistent(inputs, targets []pgtypes.OID) bool {
 
 // bindPolymorphic replaces polymorphic declared types with actual types, and returns them with the call's result type
 // (enforce_generic_type_consistency).
-func bindPolymorphic(inputs, declared []pgtypes.OID, result pgtypes.OID) (actual []pgtypes.OID, out pgtypes.OID, err error) {
+func bindPolymorphic(
+	inputs, declared []pgtypes.OID, result pgtypes.OID,
+) (actual []pgtypes.OID, out pgtypes.OID, err error) {
 	var b binding
 	if problem, detail := b.collect(inputs, declared); problem != "" {
 		e := sqlstate.New(sqlstate.DatatypeMismatch, problem)

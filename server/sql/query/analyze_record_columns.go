@@ -47,18 +47,22 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 	c, ok := e.(*callExpr)
 	switch {
 	case ok && len(c.Out) > 0 && c.Fn.Result == pgtypes.Record:
-		return sqlstate.New(sqlstate.SyntaxError, "a column definition list is redundant for a function with OUT parameters").At(at)
+		return sqlstate.New(sqlstate.SyntaxError,
+			"a column definition list is redundant for a function with OUT parameters").At(at)
 	case ok && isRow(e.typ()) && e.typ() != pgtypes.Record:
-		return sqlstate.New(sqlstate.SyntaxError, "a column definition list is redundant for a function returning a named composite type").At(at)
+		return sqlstate.New(sqlstate.SyntaxError,
+			"a column definition list is redundant for a function returning a named composite type").At(at)
 	case !ok || e.typ() != pgtypes.Record:
-		return sqlstate.New(sqlstate.SyntaxError, `a column definition list is only allowed for functions returning "record"`).At(at)
+		return sqlstate.New(sqlstate.SyntaxError,
+			`a column definition list is only allowed for functions returning "record"`).At(at)
 	}
 
 	seen := map[string]bool{}
 	for i := range defs {
 		d := &defs[i]
 		if d.Type.SetOf {
-			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" cannot be declared SETOF`, d.Name).At(int(d.Pos))
+			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" cannot be declared SETOF`, d.Name).
+				At(int(d.Pos))
 		}
 
 		declared, err := namespace.ResolveAny(s.a.s, &d.Type)
@@ -77,7 +81,8 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 
 		seen[d.Name] = true
 		if pgtypes.IsPseudo(typ) && typ != pgtypes.Record {
-			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" has pseudo-type %s`, d.Name, pgtypes.Format(typ))
+			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" has pseudo-type %s`,
+				d.Name, pgtypes.Format(typ))
 		}
 
 		column, err := s.a.recordColumn(typ, mod)

@@ -125,12 +125,15 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 	at := int(n.Arg.Location())
 	switch {
 	case e.typ() == pgtypes.Record:
-		return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, `could not identify column "%s" in record data type`, name).At(at)
+		return nil, sqlstate.Errorf(sqlstate.UndefinedColumn,
+			`could not identify column "%s" in record data type`, name).At(at)
 	case fields != nil:
-		return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" not found in data type %s`, name, pgtypes.Format(e.typ())).At(at)
+		return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" not found in data type %s`,
+			name, pgtypes.Format(e.typ())).At(at)
 	}
 
-	return nil, sqlstate.Errorf(sqlstate.WrongObjectType, `column notation .%s applied to type %s, which is not a composite type`,
+	return nil, sqlstate.Errorf(sqlstate.WrongObjectType,
+		`column notation .%s applied to type %s, which is not a composite type`,
 		name, pgtypes.Format(e.typ())).At(at)
 }
 
@@ -164,7 +167,8 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 		return sqlstate.New(sqlstate.WrongObjectType, "record type has not been registered")
 	}
 	if fields == nil {
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "type %s is not composite", pgtypes.Format(e.typ())).At(int(at))
+		return sqlstate.Errorf(sqlstate.WrongObjectType, "type %s is not composite",
+			pgtypes.Format(e.typ())).At(int(at))
 	}
 
 	// The fields share e, but every later pass over the tree visits it once for each of them.
@@ -173,7 +177,10 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 	}
 
 	for i, f := range fields {
-		out.items = append(out.items, target{name: f.name, e: &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i}})
+		out.items = append(out.items, target{
+			name: f.name,
+			e:    &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i},
+		})
 	}
 
 	return nil
@@ -255,7 +262,15 @@ func (s *scope) shapesOf(targets []expr) [][]rowField {
 func columnsOf(q *query, slot int) []relColumn {
 	out := make([]relColumn, len(q.cols))
 	for i, c := range q.cols {
-		out[i] = relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: c.Domain, slot: slot + i, tableOID: uint32(c.TableOID), attnum: c.Attnum}
+		out[i] = relColumn{
+			name:     c.Name,
+			typ:      c.Type,
+			typmod:   c.Typmod,
+			domain:   c.Domain,
+			slot:     slot + i,
+			tableOID: uint32(c.TableOID),
+			attnum:   c.Attnum,
+		}
 		if q.shapes != nil {
 			out[i].shape = q.shapes[i]
 		}

@@ -17,7 +17,8 @@ func isComposite(typ pgtypes.OID) bool { return typ != pgtypes.Record && isRow(t
 
 // recordToComposite converts ROW(…), or the whole row of a subquery, to a row type (coerce_record_to_complex).
 func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, at parser.Pos) (expr, error) {
-	mismatch := sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type record to %s", pgtypes.Format(target)).At(int(cmp.Or(at, e.pos())))
+	mismatch := sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type record to %s", pgtypes.Format(target)).
+		At(int(cmp.Or(at, e.pos())))
 	row, ok := e.(*rowExpr)
 	if !ok {
 		return nil, mismatch
@@ -44,7 +45,8 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 		field, err := a.coerceTo(arg, valueType(f.Type), f.Type.Typmod, ctx, 0)
 		if field == nil && err == nil {
 			mismatch.Position = int(cmp.Or(at, arg.pos()))
-			return nil, mismatch.WithDetail("Cannot cast type %s to %s in column %d.", pgtypes.Format(arg.typ()), pgtypes.Format(f.Type.OID), i+1)
+			return nil, mismatch.WithDetail("Cannot cast type %s to %s in column %d.",
+				pgtypes.Format(arg.typ()), pgtypes.Format(f.Type.OID), i+1)
 		}
 		if err == nil {
 			field, err = a.changeDomain(arg, field, f.Type.Domain, false)
@@ -73,7 +75,11 @@ func (a *analyzer) checkRowInput(e expr) expr {
 	if c, ok := e.(*constExpr); !pgtypes.IsTableRow(row) || (ok && c.v.IsNull()) {
 		return e
 	}
-	return &rowInputExpr{info: typed(e.typ(), e.pos()), arg: e, to: describeType(a.s, namespace.Declared{Type: row, Typmod: -1})}
+	return &rowInputExpr{
+		info: typed(e.typ(), e.pos()),
+		arg:  e,
+		to:   describeType(a.s, namespace.Declared{Type: row, Typmod: -1}),
+	}
 }
 
 // rowInputExpr applies the type modifiers and domains of a table's columns to a row, or to an array of rows, that
@@ -155,7 +161,11 @@ func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
 		return nil
 	}
 
-	x := engine.Binding{Kind: engine.BindType, Written: namespace.Written("", "row", itoa(int(table))), OID: engine.RowType(table)}
+	x := engine.Binding{
+		Kind:    engine.BindType,
+		Written: namespace.Written("", "row", itoa(int(table))),
+		OID:     engine.RowType(table),
+	}
 	if !v.bound.Find(&x) {
 		for i := range t.Columns {
 			x.Columns = append(x.Columns, t.Columns[i].Name)
@@ -168,7 +178,12 @@ func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
 
 	for i, name := range x.Columns {
 		if c := &t.Columns[i]; !c.Dropped {
-			fields = append(fields, rowField{name: name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, domain: pgtypes.OID(c.Domain)})
+			fields = append(fields, rowField{
+				name:   name,
+				typ:    pgtypes.OID(c.Type),
+				typmod: c.Typmod,
+				domain: pgtypes.OID(c.Domain),
+			})
 		}
 	}
 

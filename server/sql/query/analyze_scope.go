@@ -349,7 +349,8 @@ func (s *scope) columnByName(name string, at parser.Pos) (expr, error) {
 				continue
 			}
 			if found != nil || r.ambiguous(name) {
-				return nil, sqlstate.Errorf(sqlstate.AmbiguousColumn, `column reference "%s" is ambiguous`, name).At(int(at))
+				return nil, sqlstate.Errorf(sqlstate.AmbiguousColumn, `column reference "%s" is ambiguous`,
+					name).At(int(at))
 			}
 			if err := checkLateral(r, at); err != nil {
 				return nil, err
@@ -371,7 +372,8 @@ func (s *scope) columnByName(name string, at parser.Pos) (expr, error) {
 
 func checkLateral(r *namespaceItem, at parser.Pos) error {
 	if r.lateralOnly && !r.lateralOK {
-		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `invalid reference to FROM-clause entry for table "%s"`, r.name).
+		return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+			`invalid reference to FROM-clause entry for table "%s"`, r.name).
 			WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.").At(int(at))
 	}
 	return nil
@@ -400,7 +402,8 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 				continue
 			}
 			if found != nil {
-				return nil, 0, sqlstate.Errorf(sqlstate.AmbiguousAlias, `table reference "%s" is ambiguous`, name).At(int(at))
+				return nil, 0, sqlstate.Errorf(sqlstate.AmbiguousAlias, `table reference "%s" is ambiguous`,
+					name).At(int(at))
 			}
 			if err := checkLateral(r, at); err != nil {
 				return nil, 0, err
@@ -469,7 +472,8 @@ func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 		return s.qualified(fields[1], fields[2], fields[3], c.Pos)
 	}
 
-	return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(fields, ".")).At(int(c.Pos))
+	return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s",
+		strings.Join(fields, ".")).At(int(c.Pos))
 }
 
 func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error) {
@@ -507,11 +511,13 @@ func (s *scope) noRelation(schema, rel string, at parser.Pos) error {
 	for l := s.level; l != nil; l = l.parent {
 		for _, r := range l.rels {
 			if r.relName == rel && r.name != rel {
-				return sqlstate.Errorf(sqlstate.UndefinedTable, `invalid reference to FROM-clause entry for table "%s"`, rel).
+				return sqlstate.Errorf(sqlstate.UndefinedTable,
+					`invalid reference to FROM-clause entry for table "%s"`, rel).
 					WithHint(`Perhaps you meant to reference the table alias "%s".`, r.name).At(int(at))
 			}
 			if r.name == rel {
-				return sqlstate.Errorf(sqlstate.UndefinedTable, `invalid reference to FROM-clause entry for table "%s"`, rel).
+				return sqlstate.Errorf(sqlstate.UndefinedTable,
+					`invalid reference to FROM-clause entry for table "%s"`, rel).
 					WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`, rel).At(int(at))
 			}
 		}

@@ -23,7 +23,8 @@ const (
 // setReturning gives a set-returning function outside of FROM a slot for its current value.
 func (s *scope) setReturning(c *callExpr) (expr, error) {
 	within := func(what string) error {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s function calls cannot contain set-returning function calls", what).
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"%s function calls cannot contain set-returning function calls", what).
 			WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").At(int(c.at))
 	}
 	switch s.kind {
@@ -36,7 +37,8 @@ func (s *scope) setReturning(c *callExpr) (expr, error) {
 		return nil, within("window")
 	default:
 		s.a.refusedSet = s.a.refusedSet || s.kind == kindValues
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s", s.kind.clause()).At(int(c.at))
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s",
+			s.kind.clause()).At(int(c.at))
 	}
 
 	if c.user != nil {
@@ -71,7 +73,9 @@ func (q *query) stageSets() {
 	}
 
 	q.besideSets = bare > wrapped
-	slices.SortStableFunc(q.sets, func(a, b *srfExpr) int { return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.depth, b.depth)) })
+	slices.SortStableFunc(q.sets, func(a, b *srfExpr) int {
+		return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.depth, b.depth))
+	})
 }
 
 // addSets assigns a stage to the set-returning functions in an expression, and returns their nesting depth.

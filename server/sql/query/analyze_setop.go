@@ -41,7 +41,8 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 
 	name := setOpName(stmt.Op)
 	if len(q.left.cols) != len(q.right.cols) {
-		return sqlstate.Errorf(sqlstate.SyntaxError, "each %s query must have the same number of columns", name).At(int(firstTarget(stmt.Right)))
+		return sqlstate.Errorf(sqlstate.SyntaxError, "each %s query must have the same number of columns", name).
+			At(int(firstTarget(stmt.Right)))
 	}
 
 	t := &targetList{}
@@ -70,7 +71,13 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			return err
 		}
 
-		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, domain: domain, slot: base + i})
+		r.columns = append(r.columns, relColumn{
+			name:   q.left.cols[i].Name,
+			typ:    typ,
+			typmod: mod,
+			domain: domain,
+			slot:   base + i,
+		})
 		q.left.cols[i].Type = typ
 		q.right.cols[i].Type = typ
 		q.left.cols[i].Typmod = mod
@@ -78,7 +85,10 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	}
 
 	for i := range r.columns {
-		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, q.left.targets[i].pos())})
+		t.items = append(t.items, target{
+			name: r.columns[i].name,
+			e:    columnNode(&r.columns[i], r, 0, q.left.targets[i].pos()),
+		})
 	}
 
 	n := len(t.items)
@@ -90,7 +100,8 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	if len(t.items) > n {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").
 			WithDetail("Only result column names can be used, not expressions or functions.").
-			WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.").At(int(t.items[n].e.pos()))
+			WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.").
+			At(int(t.items[n].e.pos()))
 	}
 
 	s.names = nil
@@ -178,7 +189,10 @@ func (q *query) setTarget(a *analyzer, i int, e expr, t pgtypes.OID) error {
 		q.convert = make([]expr, len(q.cols))
 	}
 
-	cell := &cellExpr{info: info{t: q.targets[i].typ(), mod: q.targets[i].typmod(), at: q.targets[i].pos()}, slot: a.newCell()}
+	cell := &cellExpr{
+		info: info{t: q.targets[i].typ(), mod: q.targets[i].typmod(), at: q.targets[i].pos()},
+		slot: a.newCell(),
+	}
 	conv, err := a.toCommon(cell, t, "UNION")
 	if err != nil {
 		return err

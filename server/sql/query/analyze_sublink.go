@@ -30,7 +30,14 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 		}
 	}
 
-	e := &sublinkExpr{info: typed(pgtypes.Bool, n.Location()), kind: n.Kind, syntax: n, q: q, correlated: q.near, id: s.a.kept}
+	e := &sublinkExpr{
+		info:       typed(pgtypes.Bool, n.Location()),
+		kind:       n.Kind,
+		syntax:     n,
+		q:          q,
+		correlated: q.near,
+		id:         s.a.kept,
+	}
 	s.a.kept++
 	if n.Test != nil {
 		return s.quantified(e, n, test)
@@ -109,7 +116,8 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 			return nil, err
 		}
 		if c.t != pgtypes.Bool {
-			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "row comparison operator must yield type boolean, not type %s",
+			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+				"row comparison operator must yield type boolean, not type %s",
 				pgtypes.Format(c.t)).At(int(n.Pos))
 		}
 
@@ -219,7 +227,8 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 
 	case parser.SubLinkExpr:
 		if len(k.rows) > 1 {
-			return value{}, sqlstate.New(sqlstate.CardinalityViolation, "more than one row returned by a subquery used as an expression")
+			return value{}, sqlstate.New(sqlstate.CardinalityViolation,
+				"more than one row returned by a subquery used as an expression")
 		}
 		if len(k.rows) == 0 {
 			return value{}, nil

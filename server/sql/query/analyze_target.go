@@ -275,13 +275,15 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 		case ">":
 			k.desc = true
 		default:
-			return k, sqlstate.Errorf(sqlstate.WrongObjectType, "operator %s is not a valid ordering operator", strings.Join(sb.Using, ".")).
+			return k, sqlstate.Errorf(sqlstate.WrongObjectType, "operator %s is not a valid ordering operator",
+				strings.Join(sb.Using, ".")).
 				WithHint(`Ordering operators must be "<" or ">" members of btree operator families.`).At(int(sb.Pos))
 		}
 	}
 
 	if !ordered(e.typ()) && e.typ() != pgtypes.Unknown {
-		return k, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an ordering operator for type %s", pgtypes.Format(e.typ())).
+		return k, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an ordering operator for type %s",
+			pgtypes.Format(e.typ())).
 			WithHint("Use an explicit ordering operator or modify the query.").At(int(sb.Expr.Location()))
 	}
 
@@ -352,7 +354,8 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 		}
 
 		if err != nil || v.Int() < 1 || int(v.Int()) > n {
-			return 0, sqlstate.Errorf(sqlstate.InvalidColumnReference, "%s position %s is not in select list", clause, c.Text).At(int(c.Pos))
+			return 0, sqlstate.Errorf(sqlstate.InvalidColumnReference, "%s position %s is not in select list",
+				clause, c.Text).At(int(c.Pos))
 		}
 
 		return int(v.Int()) - 1, nil
@@ -392,7 +395,8 @@ func needEquality(t pgtypes.OID, at parser.Pos) error {
 	if ordered(t) || t == pgtypes.XID || t == pgtypes.CID || t == pgtypes.AclItem || t == pgtypes.AclItemArray {
 		return nil
 	}
-	return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(t)).At(int(at))
+	return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s",
+		pgtypes.Format(t)).At(int(at))
 }
 
 // byName returns the index of the output column with the given name, or -1 if there is none.
@@ -408,7 +412,8 @@ func (t *targetList) byName(a *analyzer, c *parser.ColumnRef, clause string) (in
 		} else if same, err := a.same(t.items[found].e, t.items[i].e); err != nil {
 			return 0, err
 		} else if !same {
-			return 0, sqlstate.Errorf(sqlstate.AmbiguousColumn, `%s "%s" is ambiguous`, clause, c.Fields[0]).At(int(c.Pos))
+			return 0, sqlstate.Errorf(sqlstate.AmbiguousColumn, `%s "%s" is ambiguous`, clause, c.Fields[0]).
+				At(int(c.Pos))
 		}
 	}
 
@@ -426,7 +431,8 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 	if stmt.DistinctOn == nil {
 		for _, k := range q.sort {
 			if t.items[k.target].junk {
-				return sqlstate.New(sqlstate.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").
+				return sqlstate.New(sqlstate.InvalidColumnReference,
+					"for SELECT DISTINCT, ORDER BY expressions must appear in select list").
 					At(int(t.items[k.target].e.pos()))
 			}
 		}
@@ -480,7 +486,8 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 		seen[k.target] = true
 		at := slices.Index(q.on, k.target)
 		if at >= 0 && other {
-			return sqlstate.New(sqlstate.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
+			return sqlstate.New(sqlstate.InvalidColumnReference,
+				"SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
 				At(int(list[at].Location()))
 		}
 

@@ -44,7 +44,8 @@ type writtenArg struct {
 // userCall builds the call of a user-defined function.
 func (s *scope) userCall(c *parser.FuncCall, m *match, args []expr, filter expr) (expr, error) {
 	if m.user.Procedure {
-		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "%s is a procedure", signature(c.Name, c.ArgNames, typesOf(args))).
+		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "%s is a procedure",
+			signature(c.Name, c.ArgNames, typesOf(args))).
 			WithHint("To call a procedure, use CALL.").At(int(c.Pos))
 	}
 	if err := checkCallForm(c, m.fn, filter != nil); err != nil {
@@ -203,7 +204,9 @@ func (u *userCall) outputs() (out []spi.Field) {
 
 // userArguments converts the arguments of a call, and returns one for each of m.declared. The arguments from
 // index given on are defaults.
-func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(engine.OID) (spi.Type, error)) ([]expr, error) {
+func (a *analyzer) userArguments(
+	m *match, args []expr, given int, actual func(engine.OID) (spi.Type, error),
+) ([]expr, error) {
 	out := make([]expr, len(m.declared))
 	last := len(out) - 1
 	var elements []expr
@@ -220,8 +223,8 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 
 		e, err := a.coerceTo(arg, valueType(typ), typ.Typmod, ctx, 0)
 		if e == nil && err == nil {
-			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot pass type %s to a parameter of type %s", pgtypes.Format(arg.typ()),
-				pgtypes.Format(valueType(typ))).At(int(arg.pos()))
+			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot pass type %s to a parameter of type %s",
+				pgtypes.Format(arg.typ()), pgtypes.Format(valueType(typ))).At(int(arg.pos()))
 		}
 		if err == nil && !pgtypes.IsPolymorphic(m.wanted[i]) {
 			e, err = a.changeDomain(arg, e, typ.Domain, false)
@@ -239,7 +242,8 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 	if elements != nil {
 		elem := elements[0].typ()
 		if pgtypes.ArrayOf(elem) == 0 {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s", pgtypes.Format(elem)).
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s",
+				pgtypes.Format(elem)).
 				At(int(elements[0].pos()))
 		}
 		out[last] = &arrayExpr{info: typed(pgtypes.ArrayOf(elem), elements[0].pos()), elem: elem, args: elements}
@@ -250,7 +254,8 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 
 // rowFunction analyzes row.name as the call name(row). It returns nil if no user-defined function fits.
 func (s *scope) rowFunction(name string, row func() (expr, error), at parser.Pos) (expr, error) {
-	if (s.a.viewing() == nil && s.a.s.Database().FunctionsNamed(engine.InvalidOID, name) == nil) || s.a.s.Database().FunctionCount() == 0 {
+	if (s.a.viewing() == nil && s.a.s.Database().FunctionsNamed(engine.InvalidOID, name) == nil) ||
+		s.a.s.Database().FunctionCount() == 0 {
 		return nil, nil
 	}
 	if withoutSubquery[s.kind] != "" || s.kind == kindGenerated {

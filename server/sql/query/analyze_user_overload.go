@@ -41,7 +41,8 @@ type match struct {
 func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overload, err error) {
 	db := s.a.s.Database()
 	name := c.Name[len(c.Name)-1]
-	if db.FunctionsNamed(engine.InvalidOID, name) == nil || len(c.Name) > 3 || (len(c.Name) == 3 && c.Name[0] != db.Name) {
+	if db.FunctionsNamed(engine.InvalidOID, name) == nil || len(c.Name) > 3 ||
+		(len(c.Name) == 3 && c.Name[0] != db.Name) {
 		return nil, nil
 	}
 
@@ -79,8 +80,9 @@ func (s *scope) takesOnlyUserOverloads(c *parser.FuncCall) bool {
 	if s.a.s.Database().FunctionCount() == 0 || c.WithinGroup {
 		return false
 	}
-	return strings.HasPrefix(c.Name[0], boundPrefix) || (s.a.s.Database().FunctionsNamed(engine.InvalidOID, c.Name[len(c.Name)-1]) != nil &&
-		functionCandidates(s.functionsNamed(c.Name), len(c.Args), !c.Variadic) == nil)
+	return strings.HasPrefix(c.Name[0], boundPrefix) ||
+		(s.a.s.Database().FunctionsNamed(engine.InvalidOID, c.Name[len(c.Name)-1]) != nil &&
+			functionCandidates(s.functionsNamed(c.Name), len(c.Args), !c.Variadic) == nil)
 }
 
 // checkArgumentNames rejects a repeated name, and a positional argument after a named one.
@@ -256,8 +258,10 @@ func (s *scope) bestMatch(c *parser.FuncCall, overloads []overload, args []expr,
 	}
 
 	if i < 0 || list[i].ambiguous {
-		return nil, sqlstate.Errorf(sqlstate.AmbiguousFunction, "%s %s is not unique", noun, signature(c.Name, c.ArgNames, declared)).
-			WithHint("Could not choose a best candidate %s. You might need to add explicit type casts.", noun).At(int(c.Pos))
+		return nil, sqlstate.Errorf(sqlstate.AmbiguousFunction, "%s %s is not unique",
+			noun, signature(c.Name, c.ArgNames, declared)).
+			WithHint("Could not choose a best candidate %s. You might need to add explicit type casts.", noun).
+			At(int(c.Pos))
 	}
 
 	return &list[i], nil

@@ -73,7 +73,11 @@ func (a *analyzer) variable(v spi.Variable, at parser.Pos) expr {
 		v.Type.Fields = nil // The names of the fields are bound (see fieldsThen).
 	}
 
-	return &paramExpr{info: info{t: typ, mod: v.Type.Typmod, at: at, dom: v.Type.Domain}, n: v.Slot, shape: shapeOf(v.Type.Fields)}
+	return &paramExpr{
+		info:  info{t: typ, mod: v.Type.Typmod, at: at, dom: v.Type.Domain},
+		n:     v.Slot,
+		shape: shapeOf(v.Type.Fields),
+	}
 }
 
 // numberedVariable analyzes $n in the body of a function.

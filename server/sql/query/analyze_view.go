@@ -56,7 +56,8 @@ func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, err
 	depth := 1
 	for o := outer; o != nil; o = o.outer {
 		if o.t.OID == t.OID {
-			return nil, sqlstate.Errorf(sqlstate.InvalidObjectDefinition, "infinite recursion detected in rules for relation \"%s\"", t.Name)
+			return nil, sqlstate.Errorf(sqlstate.InvalidObjectDefinition,
+				"infinite recursion detected in rules for relation \"%s\"", t.Name)
 		}
 		s = o.Session
 		depth++
@@ -75,11 +76,18 @@ func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, err
 		return nil, sqlstate.CopyAt(err, 0)
 	}
 
-	return &viewSession{Session: s, t: t, stmt: parsed.Stmts[0].Stmt.(*parser.SelectStmt), bound: namespace.NewBindings(t.View), outer: outer}, nil
+	return &viewSession{
+		Session: s,
+		t:       t,
+		stmt:    parsed.Stmts[0].Stmt.(*parser.SelectStmt),
+		bound:   namespace.NewBindings(t.View),
+		outer:   outer,
+	}, nil
 }
 
 func errBrokenView(t *engine.Table) error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "view \"%s\" depends on an object that another session dropped or changed", t.Name).
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"view \"%s\" depends on an object that another session dropped or changed", t.Name).
 		WithHint("Drop the view and create it again.")
 }
 
@@ -231,7 +239,10 @@ func (s *scope) wholeColumns(r *namespaceItem) []relColumn {
 func selectsFields(stmt *parser.SelectStmt) (found bool) {
 	eachSyntax(reflect.ValueOf(stmt), func(x parser.Expr) {
 		if n, ok := x.(*parser.Indirection); ok {
-			found = found || slices.ContainsFunc(n.Path, func(step parser.IndirectionStep) bool { return step.Star || step.Field != "" })
+			found = found ||
+				slices.ContainsFunc(n.Path, func(step parser.IndirectionStep) bool {
+					return step.Star || step.Field != ""
+				})
 		}
 	})
 	return found
@@ -279,7 +290,8 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 	if err := s.a.within(v, func() (err error) { q, err = s.a.query(v.stmt, nil); return err }); err != nil {
 		return nil, nil, err
 	}
-	if !slices.EqualFunc(q.cols, t.Columns, func(is Column, was engine.Column) bool { return engine.OID(is.Type) == was.Type }) {
+	if !slices.EqualFunc(q.cols, t.Columns,
+		func(is Column, was engine.Column) bool { return engine.OID(is.Type) == was.Type }) {
 		return nil, nil, errBrokenView(t)
 	}
 	if v.is("security_barrier") && q.offset == nil {
@@ -329,7 +341,13 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "views must not contain SELECT INTO")
 	}
 
-	v := &viewSession{Session: s, t: &engine.Table{View: view}, stmt: stmt, bound: namespace.NewBindings(view), untypedRows: untypedRows}
+	v := &viewSession{
+		Session:     s,
+		t:           &engine.Table{View: view},
+		stmt:        stmt,
+		bound:       namespace.NewBindings(view),
+		untypedRows: untypedRows,
+	}
 	v.bound.Recording = true
 
 	q, a, err := v.inspect()
@@ -340,7 +358,8 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 		return nil, err
 	}
 	if len(a.modifications) > 0 {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"views must not contain data-modifying statements in WITH")
 	}
 
 	for _, r := range a.reads {

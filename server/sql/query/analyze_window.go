@@ -81,30 +81,38 @@ func hasWindow(e expr) bool {
 }
 
 // windowFunction analyzes a call with OVER (transformWindowFuncCall).
-func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID) (expr, error) {
+func (s *scope) windowFunction(
+	c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID,
+) (expr, error) {
 	at := int(c.Pos)
 	switch s.kind {
 	case kindTarget, kindOrderBy, kindDistinctOn:
 	case kindAggregate:
-		return nil, sqlstate.New(sqlstate.GroupingError, "aggregate function calls cannot contain window function calls").At(at)
+		return nil, sqlstate.New(sqlstate.GroupingError,
+			"aggregate function calls cannot contain window function calls").At(at)
 	case kindWindowArgs:
 		return nil, sqlstate.New(sqlstate.WindowingError, "window function calls cannot be nested").At(at)
 	default:
-		return nil, sqlstate.Errorf(sqlstate.WindowingError, "window functions are not allowed in %s", s.kind.clause()).At(at)
+		return nil, sqlstate.Errorf(sqlstate.WindowingError, "window functions are not allowed in %s",
+			s.kind.clause()).At(at)
 	}
 
 	call := &windowCall{fn: fn, args: args, filter: filter, slot: len(s.wins)}
 	switch {
 	case c.Distinct:
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "DISTINCT is not implemented for window functions").At(at)
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"DISTINCT is not implemented for window functions").At(at)
 	case fn.Kind == 'a' && len(c.OrderBy) > 0:
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "aggregate ORDER BY is not implemented for window functions").At(at)
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"aggregate ORDER BY is not implemented for window functions").At(at)
 	case fn.Kind == 'w' && filter != nil:
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "FILTER is not implemented for non-aggregate window functions").At(at)
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"FILTER is not implemented for non-aggregate window functions").At(at)
 	case fn.Kind == 'a':
 		impl := function.FindAggregate(fn)
 		if impl == nil {
-			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).At(at)
+			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported",
+				fn.Name).At(at)
 		}
 		call.agg = &aggExpr{
 			info: typed(result, c.Pos),
@@ -155,7 +163,8 @@ func (s *scope) windowClause() (named []*windowSpec, err error) {
 			return nil, err
 		}
 		if first, _ := namedWindow(s.windowDefs, d.Name, d.Pos); first < i {
-			return nil, sqlstate.Errorf(sqlstate.WindowingError, `window "%s" is already defined`, d.Name).At(int(d.Pos))
+			return nil, sqlstate.Errorf(sqlstate.WindowingError, `window "%s" is already defined`, d.Name).
+				At(int(d.Pos))
 		}
 
 		w, err := s.defineWindow(&d, s.windowDefs[:i])
@@ -250,7 +259,8 @@ func (s *scope) windowFrame(w *windowSpec, d *parser.WindowDef) (err error) {
 	case f.Mode == "GROUPS" && len(w.order) == 0:
 		return sqlstate.New(sqlstate.WindowingError, "GROUPS mode requires an ORDER BY clause").At(int(d.Pos))
 	case f.Mode == "RANGE" && len(w.order) != 1 && (f.Start.Offset != nil || f.End.Offset != nil):
-		return sqlstate.New(sqlstate.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Pos))
+		return sqlstate.New(sqlstate.WindowingError,
+			"RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Pos))
 	}
 
 	w.mode = f.Mode
@@ -277,7 +287,8 @@ func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, err
 		return out, err
 	}
 	if set := lastSet(e); set != nil {
-		return out, sqlstate.New(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in window definitions").At(int(set.pos()))
+		return out, sqlstate.New(sqlstate.FeatureNotSupported,
+			"set-returning functions are not allowed in window definitions").At(int(set.pos()))
 	}
 
 	typ := pgtypes.Int8
@@ -317,9 +328,14 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	const refusal = "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s"
 	switch {
 	case found != nil:
-		return &callExpr{info: typed(pgtypes.Bool, offset.pos()), Call: function.Call{Fn: found, Result: pgtypes.Bool, Args: found.Args}, impl: function.FindInRange(found)}, nil
+		return &callExpr{
+			info: typed(pgtypes.Bool, offset.pos()),
+			Call: function.Call{Fn: found, Result: pgtypes.Bool, Args: found.Args},
+			impl: function.FindInRange(found),
+		}, nil
 	case known:
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal+" and offset type %s", pgtypes.Format(column), pgtypes.Format(offset.typ())).
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal+" and offset type %s",
+			pgtypes.Format(column), pgtypes.Format(offset.typ())).
 			WithHint("Cast the offset value to an appropriate type.").At(int(offset.pos()))
 	case column == pgtypes.Varchar: // varchar is sorted as text.
 		column = pgtypes.Text

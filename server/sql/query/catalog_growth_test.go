@@ -40,12 +40,20 @@ func sessionWithTables(t *testing.T, count int) *fakeSession {
 			Persistence: engine.Permanent,
 			Columns: []engine.Column{
 				{Name: "id", Type: integer, Typmod: -1, NotNull: true, Identity: 'd'},
-				{Name: "parent", Type: integer, Typmod: -1, Default: &engine.Default{OID: oid + 2, Pieces: []string{"1"}}},
+				{
+					Name:    "parent",
+					Type:    integer,
+					Typmod:  -1,
+					Default: &engine.Default{OID: oid + 2, Pieces: []string{"1"}},
+				},
 			},
 			Constraints: []engine.Constraint{
-				{OID: oid + 3, Name: name + "_pkey", Kind: engine.ConstraintPrimary, Columns: []int16{1}, Index: oid + 6},
-				{OID: oid + 4, Name: name + "_check", Kind: engine.ConstraintCheck, Columns: []int16{2}, Check: "(parent > 0)"},
-				{OID: oid + 5, Name: name + "_fkey", Kind: engine.ConstraintForeign, Columns: []int16{2}, Index: parent + 6,
+				{OID: oid + 3, Name: name + "_pkey", Kind: engine.ConstraintPrimary,
+					Columns: []int16{1}, Index: oid + 6},
+				{OID: oid + 4, Name: name + "_check", Kind: engine.ConstraintCheck,
+					Columns: []int16{2}, Check: "(parent > 0)"},
+				{OID: oid + 5, Name: name + "_fkey", Kind: engine.ConstraintForeign,
+					Columns: []int16{2}, Index: parent + 6,
 					References: parent, ReferencedColumns: []int16{1}, OnUpdate: 'a', OnDelete: 'a', Match: 's'},
 			},
 		}
@@ -116,7 +124,10 @@ func TestCatalogQueryGrowth(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	sessions := map[int]*fakeSession{small: sessionWithTables(t, small), factor * small: sessionWithTables(t, factor*small)}
+	sessions := map[int]*fakeSession{
+		small:          sessionWithTables(t, small),
+		factor * small: sessionWithTables(t, factor*small),
+	}
 	work := func(t *testing.T, tables int, sql string) int {
 		oids := make([]string, tables)
 		for i := range oids {
@@ -143,7 +154,8 @@ func TestCatalogQueryGrowth(t *testing.T) {
 				limit = few + 200
 			}
 			if many > limit {
-				t.Errorf("work is %d with %d tables and %d with %d tables, want %s growth", few, small, many, factor*small, q[2])
+				t.Errorf("work is %d with %d tables and %d with %d tables, want %s growth",
+					few, small, many, factor*small, q[2])
 			}
 		})
 	}

@@ -76,7 +76,8 @@ func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 	if hasDomainConstraint(e) {
 		return false
 	}
-	if (from == pgtypes.Timestamp && to == pgtypes.Timestamptz) || (from == pgtypes.Timestamptz && to == pgtypes.Timestamp) {
+	if (from == pgtypes.Timestamp && to == pgtypes.Timestamptz) ||
+		(from == pgtypes.Timestamptz && to == pgtypes.Timestamp) {
 		east, fixed := timezone.Fixed(zone)
 		return fixed && east == 0 && (now.Typmod < 0 || now.Typmod >= maxTimePrecision)
 	}
@@ -87,7 +88,8 @@ func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 
 	const scale = 1<<16 - 1 // The part of a numeric type's modifier that holds the scale.
 	return now.Typmod < 0 || now.Typmod == old.Typmod ||
-		(old.Typmod >= 0 && now.Typmod > old.Typmod && to != pgtypes.BPChar && (to != pgtypes.Numeric || now.Typmod&scale == old.Typmod&scale))
+		(old.Typmod >= 0 && now.Typmod > old.Typmod && to != pgtypes.BPChar &&
+			(to != pgtypes.Numeric || now.Typmod&scale == old.Typmod&scale))
 }
 
 // maxTimePrecision is the number of fractional digits that a timestamp can hold.
@@ -96,7 +98,8 @@ const maxTimePrecision = 6
 // isConstrained reports whether a type is a domain that has constraints. An array of a domain is not a domain.
 func isConstrained(db *engine.Database, typ engine.OID) bool {
 	t, ok := db.TypeByOID(typ)
-	return ok && t.OID == typ && t.Domain != nil && (t.Domain.NotNull || len(t.Domain.Checks) > 0 || isConstrained(db, t.Domain.Over))
+	return ok && t.OID == typ && t.Domain != nil &&
+		(t.Domain.NotNull || len(t.Domain.Checks) > 0 || isConstrained(db, t.Domain.Over))
 }
 
 func hasDomainConstraint(e expr) bool {
@@ -278,12 +281,15 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 		return a.changeDomain(e, r, domainAt(now, c.Attnum), false)
 	}
 	if using != nil {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "result of USING clause for column \"%s\" cannot be cast automatically to type %s",
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"result of USING clause for column \"%s\" cannot be cast automatically to type %s",
 			c.Name, pgtypes.Format(c.Type)).WithHint("You might need to add an explicit cast.")
 	}
 
-	return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" cannot be cast automatically to type %s", c.Name, pgtypes.Format(c.Type)).
-		WithHint("You might need to specify \"USING %s::%s\".", parser.QuoteIdent(c.Name), pgtypes.FormatTypmod(c.Type, c.Typmod))
+	return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" cannot be cast automatically to type %s",
+		c.Name, pgtypes.Format(c.Type)).
+		WithHint("You might need to specify \"USING %s::%s\".",
+			parser.QuoteIdent(c.Name), pgtypes.FormatTypmod(c.Type, c.Typmod))
 }
 
 // all converts and validates every row. Like PostgreSQL, it builds indexes first, unless the rows must be rewritten.
@@ -313,7 +319,9 @@ func (a *alteration) all() error {
 
 // buildIndexes builds the indexes that are new, or whose keys may have changed.
 func (a *alteration) buildIndexes() error {
-	others := slices.DeleteFunc(slices.Clone(a.guard.limited), func(k *indexKey) bool { return k.index.Unique || k.mayFail })
+	others := slices.DeleteFunc(slices.Clone(a.guard.limited), func(k *indexKey) bool {
+		return k.index.Unique || k.mayFail
+	})
 	for _, k := range slices.Concat(a.guard.indexes, others) {
 		isNew := a.New.ConstraintOf(k.index.OID) != nil && a.Old.ConstraintOf(k.index.OID) == nil
 		if isNew || a.moved || k.reads(a.redefines) {
@@ -371,7 +379,8 @@ func (a *alteration) fits(f *frame) error {
 	t := a.guard.rel.t
 	for i, c := range a.guard.rel.columns {
 		if f.row[i].IsNull() && t.Columns[c.Attnum-1].NotNull {
-			err := sqlstate.Errorf(sqlstate.NotNullViolation, "column \"%s\" of relation \"%s\" contains null values", c.Name, t.Name)
+			err := sqlstate.Errorf(sqlstate.NotNullViolation, "column \"%s\" of relation \"%s\" contains null values",
+				c.Name, t.Name)
 			err.Column = c.Name
 			return a.guard.of(a.s, err)
 		}
@@ -384,7 +393,8 @@ func (a *alteration) fits(f *frame) error {
 		}
 
 		if !v.IsNull() && !v.Bool() {
-			err := sqlstate.Errorf(sqlstate.CheckViolation, "check constraint \"%s\" of relation \"%s\" is violated by some row", c.name, t.Name)
+			err := sqlstate.Errorf(sqlstate.CheckViolation,
+				"check constraint \"%s\" of relation \"%s\" is violated by some row", c.name, t.Name)
 			err.Constraint = c.name
 			return a.guard.of(a.s, err)
 		}

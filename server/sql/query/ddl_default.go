@@ -14,7 +14,8 @@ func CheckDefault(x parser.Expr, s Session, column string, want pgtypes.OID, typ
 	e, err := sc.expr(x)
 	if err != nil {
 		if sqlstate.CodeOf(err) == sqlstate.UndefinedColumn {
-			return false, sqlstate.New(sqlstate.FeatureNotSupported, "cannot use column reference in DEFAULT expression").
+			return false, sqlstate.New(sqlstate.FeatureNotSupported,
+				"cannot use column reference in DEFAULT expression").
 				At(sqlstate.From(err).Position)
 		}
 		return false, err
@@ -26,7 +27,8 @@ func CheckDefault(x parser.Expr, s Session, column string, want pgtypes.OID, typ
 	}
 
 	if r == nil {
-		return false, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but default expression is of type %s",
+		return false, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"column \"%s\" is of type %s but default expression is of type %s",
 			column, pgtypes.Format(want), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.")
 	}

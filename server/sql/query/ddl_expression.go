@@ -31,20 +31,24 @@ func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table, strict bool)
 		if err != nil {
 			return err
 		}
-		return a.checkImmutable(e, sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE"))
+		return a.checkImmutable(e,
+			sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE"))
 	})
 }
 
 // CheckIndexExpression validates an expression in an index key.
 func CheckIndexExpression(x parser.Expr, s Session, t *engine.Table, strict bool) error {
 	return storable(x, s, t, strict, kindIndex, func(a *analyzer, e expr) error {
-		return a.checkImmutable(e, sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE"))
+		return a.checkImmutable(e,
+			sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE"))
 	})
 }
 
 // storable analyzes an expression over a table's columns, and passes the result to check. Unless strict is true, a
 // feature that seqd does not support is not an error, and the expression is stored as written.
-func storable(x parser.Expr, s Session, t *engine.Table, strict bool, kind exprKind, check func(*analyzer, expr) error) error {
+func storable(
+	x parser.Expr, s Session, t *engine.Table, strict bool, kind exprKind, check func(*analyzer, expr) error,
+) error {
 	a := &analyzer{s: s}
 	e, err := (&scope{level: rowLevel(newHeapRelation(s.Database(), t)), a: a, kind: kind}).expr(x)
 	if err == nil {

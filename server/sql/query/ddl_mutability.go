@@ -96,7 +96,8 @@ func (in *inliner) expr(e expr, params []inlinedExpr) (x inlinedExpr, err error)
 func (in *inliner) call(c *callExpr, args []inlinedExpr) (x inlinedExpr, ok bool, err error) {
 	fn := c.user.fn
 	if fn.Language != engine.LanguageSQL || fn.SecurityDefiner || fn.ReturnsSet || len(fn.Settings) > 0 ||
-		pgtypes.OID(fn.Result) == pgtypes.Record || slices.Contains(in.active, fn.OID) || mayCall(&execution{Session: in.a.s}, fn) != nil {
+		pgtypes.OID(fn.Result) == pgtypes.Record || slices.Contains(in.active, fn.OID) ||
+		mayCall(&execution{Session: in.a.s}, fn) != nil {
 		return x, false, nil
 	}
 
@@ -168,7 +169,8 @@ func (in *inliner) body(c *callExpr) (expr, error) {
 
 // keepsMeaning reports whether the body of a function can replace a call with the given arguments.
 func keepsMeaning(fn *engine.Function, body expr, args []inlinedExpr) bool {
-	if (fn.Volatility == 'i' && anyExpr(body, isMutable)) || (fn.Volatility == 's' && isVolatile(body)) || (fn.Strict && anyExpr(body, isNonStrict)) {
+	if (fn.Volatility == 'i' && anyExpr(body, isMutable)) || (fn.Volatility == 's' && isVolatile(body)) ||
+		(fn.Strict && anyExpr(body, isNonStrict)) {
 		return false
 	}
 

@@ -36,7 +36,9 @@ func CanonicalText(x parser.Expr, s Session, t *engine.Table, want pgtypes.OID, 
 
 // CanonicalDefault is like CanonicalText, for a column default. It splits the text at each reference to a sequence,
 // and returns the fragments and the sequences separately (see engine.Default).
-func CanonicalDefault(x parser.Expr, s Session, want pgtypes.OID, typmod int32) (pieces []string, sequences []engine.OID, ok bool) {
+func CanonicalDefault(
+	x parser.Expr, s Session, want pgtypes.OID, typmod int32,
+) (pieces []string, sequences []engine.OID, ok bool) {
 	e, a, err := analyzeOver(x, s, nil)
 	if err != nil {
 		return nil, nil, false

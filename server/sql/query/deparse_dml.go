@@ -73,7 +73,9 @@ func (c *changeWriter) ok(err error) bool {
 }
 
 // begin analyzes the relations of a statement, and writes it up to the name of its table.
-func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser.RangeVar, others []parser.TableRef) bool {
+func (c *changeWriter) begin(
+	verb string, with *parser.WithClause, table *parser.RangeVar, others []parser.TableRef,
+) bool {
 	s, l := c.scope, c.here()
 	if with != nil && !c.ok(s.withClause(with)) {
 		return false
@@ -82,7 +84,8 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 	found, _, err := s.lookupRelation(table)
 	c.rel, _ = found.(*heapRelation)
 	if err == nil && c.rel == nil {
-		err = sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support changing a system catalog in an unquoted SQL function body")
+		err = sqlstate.New(sqlstate.FeatureNotSupported,
+			"seqd does not support changing a system catalog in an unquoted SQL function body")
 	}
 	if !c.ok(err) {
 		return false
@@ -100,7 +103,8 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 	c.target = l.from[0]
 
 	// The target cannot have column aliases.
-	c.unknown = c.unknown || slices.ContainsFunc(c.target.columns, func(x *writtenColumn) bool { return x.name != x.own })
+	c.unknown = c.unknown ||
+		slices.ContainsFunc(c.target.columns, func(x *writtenColumn) bool { return x.name != x.own })
 	if with != nil {
 		c.with(with, l.q)
 	}
@@ -378,8 +382,15 @@ func (c *changeWriter) merge(n *parser.MergeStmt) {
 	c.condition("   ON ", n.On)
 
 	for _, when := range n.When {
-		words := map[parser.MergeMatch]string{parser.NotMatchedByTarget: "NOT MATCHED", parser.NotMatchedBySource: "NOT MATCHED BY SOURCE"}
-		visible := map[parser.MergeMatch][]*namespaceItem{parser.Matched: both, parser.NotMatchedByTarget: both[1:], parser.NotMatchedBySource: both[:1]}
+		words := map[parser.MergeMatch]string{
+			parser.NotMatchedByTarget: "NOT MATCHED",
+			parser.NotMatchedBySource: "NOT MATCHED BY SOURCE",
+		}
+		visible := map[parser.MergeMatch][]*namespaceItem{
+			parser.Matched:            both,
+			parser.NotMatchedByTarget: both[1:],
+			parser.NotMatchedBySource: both[:1],
+		}
 		s.names = visible[when.Match]
 		c.clause("   WHEN " + cmp.Or(words[when.Match], "MATCHED"))
 		c.condition("    AND ", when.Condition)

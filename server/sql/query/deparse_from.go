@@ -373,13 +373,15 @@ func (w *viewWriter) relation(item *writtenItem) string {
 
 func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names []string) {
 	src := item.src.(*functionSource)
-	w.putIf(n.Lateral || slices.ContainsFunc(src.funcs, func(f fromFunction) bool { return !slotsOf(f.e).empty() }), "LATERAL ")
+	w.putIf(n.Lateral || slices.ContainsFunc(src.funcs, func(f fromFunction) bool { return !slotsOf(f.e).empty() }),
+		"LATERAL ")
 	defined := func(f *fromFunction) bool { return f.call != nil && f.call.Record != nil }
 
 	definitions := func(f *fromFunction) {
 		w.put("(")
 		w.commas(len(f.out), func(i int) {
-			w.put(parser.QuoteIdent(f.call.Out[i].Name), " ", pgtypes.FormatTypmod(f.out[i].typ, f.call.Record[i].Typmod))
+			w.put(parser.QuoteIdent(f.call.Out[i].Name), " ",
+				pgtypes.FormatTypmod(f.out[i].typ, f.call.Record[i].Typmod))
 		})
 		w.put(")")
 	}
@@ -388,7 +390,8 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 	case len(src.funcs) == 1 && !defined(first):
 		w.tableFunction(first.e)
 
-	case len(src.funcs) == 1 && slices.EqualFunc(names, first.call.Out, func(name string, o builtin.OutArg) bool { return name == o.Name }):
+	case len(src.funcs) == 1 &&
+		slices.EqualFunc(names, first.call.Out, func(name string, o builtin.OutArg) bool { return name == o.Name }):
 		w.expr(first.e, true)
 		w.put(" ", parser.QuoteIdent(item.name))
 		definitions(first)
@@ -446,7 +449,11 @@ func (w *viewWriter) join(item *writtenItem, n *parser.JoinExpr) {
 	}
 
 	on := item.src.(*joinSource).on
-	kind, outer := map[parser.JoinType]string{parser.JoinLeft: "LEFT ", parser.JoinRight: "RIGHT ", parser.JoinFull: "FULL "}[n.Type]
+	kind, outer := map[parser.JoinType]string{
+		parser.JoinLeft:  "LEFT ",
+		parser.JoinRight: "RIGHT ",
+		parser.JoinFull:  "FULL ",
+	}[n.Type]
 	if !outer && on == nil {
 		kind = "CROSS "
 	}

@@ -26,7 +26,8 @@ func (r *execution) BodyText(f *engine.Function) (string, error) {
 }
 
 func bodyText(s Session, f *engine.Function, collations bool) (string, error) {
-	parsed, err := parser.ParseStandardBody(s.TimeSlice().Meter(), f.Standard.Query, parser.Strings{Escapes: f.Standard.Escapes})
+	parsed, err := parser.ParseStandardBody(s.TimeSlice().Meter(), f.Standard.Query,
+		parser.Strings{Escapes: f.Standard.Escapes})
 	if err != nil {
 		return "", sqlstate.CopyAt(err, 0)
 	}
@@ -96,7 +97,8 @@ func (w *viewWriter) bodyStatement(raw parser.RawStmt) (reads []readRelation, er
 	case w.b.Len() > longestText:
 		return nil, errBodyTooLong()
 	case w.unknown || w.early:
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support this statement in an unquoted SQL function body").
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"seqd does not support this statement in an unquoted SQL function body").
 			WithHint("Write the body as a string: AS $$ ... $$.")
 	}
 

@@ -98,7 +98,9 @@ func groupLeaves(list, items []parser.Expr) []parser.Expr {
 }
 
 func indexOfSyntax(list []parser.Expr, x parser.Expr) int {
-	return slices.IndexFunc(list, func(y parser.Expr) bool { return sameSyntax(reflect.ValueOf(x), reflect.ValueOf(y)) })
+	return slices.IndexFunc(list, func(y parser.Expr) bool {
+		return sameSyntax(reflect.ValueOf(x), reflect.ValueOf(y))
+	})
 }
 
 // groupItems writes items in their original form. If sets is true, even a single key is enclosed in parentheses.

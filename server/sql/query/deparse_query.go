@@ -277,7 +277,8 @@ func (w *viewWriter) trail(t *trail) {
 			anyExpr(t.marks[i], func(e expr) bool {
 				mark, ok := e.(*constExpr)
 				if ok { // The grammar does not allow a cast here.
-					w.putIf(category(mark.t) != 'N' && mark.t != pgtypes.Bool && !mark.v.IsNull(), pgtypes.FormatTypmod(mark.t, -1), " ")
+					w.putIf(category(mark.t) != 'N' && mark.t != pgtypes.Bool && !mark.v.IsNull(),
+						pgtypes.FormatTypmod(mark.t, -1), " ")
 					w.constant(mark, false)
 				}
 				return ok
@@ -356,7 +357,8 @@ func (w *viewWriter) nestedSide(stmt *parser.SelectStmt, q *query, h heading) {
 func (w *viewWriter) values(q *query, h heading) {
 	src := q.from.(*valuesSource)
 	item := &writtenItem{}
-	renamed := h.names != nil && !slices.EqualFunc(h.names, q.cols, func(name string, c Column) bool { return name == c.Name })
+	renamed := h.names != nil &&
+		!slices.EqualFunc(h.names, q.cols, func(name string, c Column) bool { return name == c.Name })
 
 	for i, c := range q.cols {
 		w.here().columns[src.slot+i] = &writtenColumn{of: item, name: c.Name}
@@ -418,7 +420,9 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 		w.expr(q.group.having, false)
 	}
 
-	used := slices.DeleteFunc(slices.Clone(stmt.Window), func(d parser.WindowDef) bool { return l.windows[d.Name] == nil })
+	used := slices.DeleteFunc(slices.Clone(stmt.Window), func(d parser.WindowDef) bool {
+		return l.windows[d.Name] == nil
+	})
 	if len(used) > 0 {
 		w.clause("  WINDOW ")
 		w.commas(len(used), func(i int) {

@@ -14,7 +14,8 @@ import (
 // stored. Functions such as pg_get_constraintdef therefore analyze the stored text and deparse it again.
 
 // commonDefault matches the commonest defaults in their canonical form, which need no analysis.
-var commonDefault = regexp.MustCompile(`^(?:\d+|true|false|now\(\)|CURRENT_TIMESTAMP|'[^']*'::(?:text|character varying))$`)
+var commonDefault = regexp.MustCompile(
+	`^(?:\d+|true|false|now\(\)|CURRENT_TIMESTAMP|'[^']*'::(?:text|character varying))$`)
 
 // ShownText implements function.Session.
 func (r *execution) ShownText(text string, t *engine.Table, pretty bool) string {
@@ -83,7 +84,8 @@ func newExpressionWriter(s Session, pretty bool) *viewWriter {
 // needsQuery reports whether a viewWriter can write e only as a part of a query.
 func needsQuery(e expr) bool {
 	switch n := e.(type) {
-	case *columnExpr, *paramExpr, *aggExpr, *outerAggExpr, *windowExpr, *groupingExpr, *groupExpr, *srfExpr, *sublinkExpr:
+	case *columnExpr, *paramExpr, *aggExpr, *outerAggExpr, *windowExpr, *groupingExpr,
+		*groupExpr, *srfExpr, *sublinkExpr:
 		return true
 	case *rowExpr:
 		return n.names != nil
@@ -125,7 +127,9 @@ func (w *viewWriter) show(a *analyzer, text string, t *engine.Table) (string, ex
 
 // unfolded parses and analyzes a stored expression over the columns of t, without evaluating its constant parts. t is
 // nil for a domain.
-func (a *analyzer) unfolded(text string, t *engine.Table, levelOf func(*heapRelation) *level) (x parser.Expr, e expr, err error) {
+func (a *analyzer) unfolded(
+	text string, t *engine.Table, levelOf func(*heapRelation) *level,
+) (x parser.Expr, e expr, err error) {
 	if x, err = parseExpression(a.s, text); err != nil {
 		return nil, nil, err
 	}

@@ -326,12 +326,21 @@ func isVariadic(n *callExpr) bool {
 
 // keyWordCalls maps a function's name and argument count to its SQL-standard syntax. A digit stands for an argument.
 var keyWordCalls = map[string]string{
-	"timezone/2": "(1 AT TIME ZONE 0)", "overlaps/4": "((0, 1) OVERLAPS (2, 3))", "position/2": "POSITION((1) IN (0))",
-	"overlay/3": "OVERLAY(0 PLACING 1 FROM 2)", "overlay/4": "OVERLAY(0 PLACING 1 FROM 2 FOR 3)",
-	"substring/2": "SUBSTRING(0 FROM 1)", "substring/3": "SUBSTRING(0 FROM 1 FOR 2)", "pg_collation_for/1": "COLLATION FOR (0)",
-	"btrim/1": "TRIM(BOTH FROM 0)", "ltrim/1": "TRIM(LEADING FROM 0)", "rtrim/1": "TRIM(TRAILING FROM 0)",
-	"timezone/1": "(0 AT LOCAL)",
-	"btrim/2":    "TRIM(BOTH 1 FROM 0)", "ltrim/2": "TRIM(LEADING 1 FROM 0)", "rtrim/2": "TRIM(TRAILING 1 FROM 0)",
+	"timezone/2":         "(1 AT TIME ZONE 0)",
+	"overlaps/4":         "((0, 1) OVERLAPS (2, 3))",
+	"position/2":         "POSITION((1) IN (0))",
+	"overlay/3":          "OVERLAY(0 PLACING 1 FROM 2)",
+	"overlay/4":          "OVERLAY(0 PLACING 1 FROM 2 FOR 3)",
+	"substring/2":        "SUBSTRING(0 FROM 1)",
+	"substring/3":        "SUBSTRING(0 FROM 1 FOR 2)",
+	"pg_collation_for/1": "COLLATION FOR (0)",
+	"btrim/1":            "TRIM(BOTH FROM 0)",
+	"ltrim/1":            "TRIM(LEADING FROM 0)",
+	"rtrim/1":            "TRIM(TRAILING FROM 0)",
+	"timezone/1":         "(0 AT LOCAL)",
+	"btrim/2":            "TRIM(BOTH 1 FROM 0)",
+	"ltrim/2":            "TRIM(LEADING 1 FROM 0)",
+	"rtrim/2":            "TRIM(TRAILING 1 FROM 0)",
 }
 
 func (w *viewWriter) withKeyWords(n *callExpr) bool {

@@ -172,9 +172,11 @@ func (s *scope) assign(rel *heapRelation, column int, e expr) (expr, error) {
 	}
 
 	if r == nil {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but expression is of type %s",
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"column \"%s\" is of type %s but expression is of type %s",
 			s.through.nameOf(c), pgtypes.Format(c.Type), pgtypes.Format(e.typ())).
-			WithHint("You will need to rewrite or cast the expression.").At(int(e.pos())).WithRoutine(sqlstate.TransformAssignedExpr)
+			WithHint("You will need to rewrite or cast the expression.").At(int(e.pos())).
+			WithRoutine(sqlstate.TransformAssignedExpr)
 	}
 
 	return s.a.changeDomain(e, r, domainAt(rel, c.Attnum), false)
@@ -195,11 +197,13 @@ func (s *scope) assigned(rel *heapRelation, t *parser.AssignTarget, update bool)
 
 	for _, c := range systemNames {
 		if c == t.Name && update {
-			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot assign to system column \"%s\"", t.Name).At(int(t.Pos))
+			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot assign to system column \"%s\"", t.Name).
+				At(int(t.Pos))
 		}
 	}
 
-	return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", t.Name, rel.t.Name).At(int(t.Pos))
+	return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist",
+		t.Name, rel.t.Name).At(int(t.Pos))
 }
 
 // storedText returns a default, or the expression of a generated column, as text that names sequences by
@@ -282,6 +286,12 @@ func defaultValue(r *execution, rel *heapRelation, column int) (value, error) {
 		return value{}, err
 	}
 
-	own := &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice, changes: r.changes}
+	own := &execution{
+		Session:   r.Session,
+		cells:     make([]value, a.cells),
+		memory:    r.memory,
+		timeSlice: r.timeSlice,
+		changes:   r.changes,
+	}
 	return e.eval(&frame{execution: own})
 }

@@ -30,7 +30,11 @@ type catalogRow struct {
 }
 
 var updatableCatalogs = map[engine.Class]*updatableCatalog{
-	engine.ClassDatabase:   {[]string{"datistemplate", "datallowconn", "datconnlimit"}, "ALTER DATABASE", storeDatabase},
+	engine.ClassDatabase: {
+		[]string{"datistemplate", "datallowconn", "datconnlimit"},
+		"ALTER DATABASE",
+		storeDatabase,
+	},
 	engine.ClassConstraint: {[]string{"convalidated"}, "ALTER TABLE", storeConstraint},
 }
 
@@ -43,7 +47,8 @@ func (s *scope) catalogTarget(m *modification, r Relation, name string) (*heapRe
 
 	m.catalog = updatableCatalogs[engine.Class(r.OID())]
 	if m.catalog == nil || m.verb != verbUpdate {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s on system catalog \"%s\"", m.verb.tag(), name).
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s on system catalog \"%s\"",
+			m.verb.tag(), name).
 			WithHint("Use CREATE, ALTER or DROP to change the object.")
 	}
 
@@ -73,8 +78,10 @@ func (m *modification) finishCatalogUpdate(list []parser.SetClause) error {
 	for _, c := range list {
 		for _, t := range c.Targets {
 			if !slices.Contains(m.catalog.columns, t.Name) {
-				return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support updating column \"%s\" of %s", t.Name, m.guard.rel.t.Name).
-					WithHint("Use %s. UPDATE can set only %s.", m.catalog.ddl, strings.Join(m.catalog.columns, ", ")).At(int(t.Pos))
+				return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+					"seqd does not support updating column \"%s\" of %s", t.Name, m.guard.rel.t.Name).
+					WithHint("Use %s. UPDATE can set only %s.", m.catalog.ddl, strings.Join(m.catalog.columns, ", ")).
+					At(int(t.Pos))
 			}
 		}
 	}
@@ -140,7 +147,8 @@ func storeDatabase(s Session, row catalogRow) (bool, error) {
 		info.ConnectionLimit = int32(v.Int())
 	}
 	if info.ConnectionLimit < -1 {
-		return false, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid connection limit: %d", info.ConnectionLimit).
+		return false, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid connection limit: %d",
+			info.ConnectionLimit).
 			WithHint("Use -1 for no limit.")
 	}
 
@@ -150,7 +158,8 @@ func storeDatabase(s Session, row catalogRow) (bool, error) {
 // storeConstraint marks a constraint of a table or a domain as validated or not. As in PostgreSQL, it checks no rows.
 func storeConstraint(s Session, row catalogRow) (bool, error) {
 	if row.oid < engine.FirstNormalObjectID {
-		return false, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support updating the built-in constraints in pg_constraint").
+		return false, sqlstate.New(sqlstate.FeatureNotSupported,
+			"seqd does not support updating the built-in constraints in pg_constraint").
 			WithHint("Add a WHERE clause that selects only user-defined constraints.")
 	}
 
@@ -174,7 +183,9 @@ func storeConstraint(s Session, row catalogRow) (bool, error) {
 }
 
 // storeTableConstraint takes the same lock as ALTER TABLE, because it replaces the table's definition.
-func storeTableConstraint(s Session, t *engine.Table, isTarget func(engine.Constraint) bool, notValid bool) (bool, error) {
+func storeTableConstraint(
+	s Session, t *engine.Table, isTarget func(engine.Constraint) bool, notValid bool,
+) (bool, error) {
 	if s.Running().Changes(t.OID) {
 		return false, ErrInUse("ALTER TABLE", t.Name)
 	}

@@ -82,7 +82,13 @@ func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 	}
 
 	x := &changedTable{guard: g, tx: tx}
-	own := &execution{Session: c.Session, cells: make([]value, g.cells), memory: c.memory, timeSlice: c.timeSlice, changes: c}
+	own := &execution{
+		Session:   c.Session,
+		cells:     make([]value, g.cells),
+		memory:    c.memory,
+		timeSlice: c.timeSlice,
+		changes:   c,
+	}
 	x.f = &frame{execution: own, row: make([]value, len(g.rel.columns))}
 	x.out, x.in = foreignKeysOf(c.live, t)
 

@@ -166,7 +166,14 @@ func (a *analyzer) overRow(rel *heapRelation, x parser.Expr) (expr, error) {
 // rowLevel returns a query level in which the columns of a table are visible, and whose row contains nothing else.
 func rowLevel(rel *heapRelation) *level {
 	l := &level{}
-	r := &namespaceItem{name: rel.t.Name, relName: rel.t.Name, schema: rel.t.Schema, rowType: rel.RowType(), relVisible: true, colVisible: true}
+	r := &namespaceItem{
+		name:       rel.t.Name,
+		relName:    rel.t.Name,
+		schema:     rel.t.Schema,
+		rowType:    rel.RowType(),
+		relVisible: true,
+		colVisible: true,
+	}
 	base := l.newSlots(len(rel.columns))
 	for i, c := range rel.columns {
 		r.columns = append(r.columns, relColumn{
@@ -257,7 +264,8 @@ func (g *guard) satisfied(f *frame) error {
 			if load := f.Running().Load; load != nil && load.Omitted(g.generatedPart(i)) {
 				continue
 			}
-			err := sqlstate.Errorf(sqlstate.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", c.Name, t.Name)
+			err := sqlstate.Errorf(sqlstate.NotNullViolation,
+				"null value in column \"%s\" of relation \"%s\" violates not-null constraint", c.Name, t.Name)
 			err.Column = c.Name
 			return g.about(f, err)
 		}
@@ -266,7 +274,8 @@ func (g *guard) satisfied(f *frame) error {
 	for _, c := range g.checks {
 		v, err := c.e.eval(f)
 		if err == nil && !v.IsNull() && !v.Bool() {
-			violation := sqlstate.Errorf(sqlstate.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, c.name)
+			violation := sqlstate.Errorf(sqlstate.CheckViolation,
+				"new row for relation \"%s\" violates check constraint \"%s\"", t.Name, c.name)
 			violation.Constraint = c.name
 			err = g.about(f, violation)
 		}

@@ -105,7 +105,13 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 
 	out := &returned{width: len(p.Columns)}
 	out.memory.Reset(s.Budget())
-	r := &execution{Session: seen, args: p.arguments(s, args), timeSlice: s.TimeSlice(), memory: &out.memory, cells: make([]value, p.cells)}
+	r := &execution{
+		Session:   seen,
+		args:      p.arguments(s, args),
+		timeSlice: s.TimeSlice(),
+		memory:    &out.memory,
+		cells:     make([]value, p.cells),
+	}
 	s.Running().writes++
 	newChanges(r, s).manyParts = len(p.modifications) > 1
 
@@ -392,7 +398,9 @@ func (c *changer) stillSelected() (bool, error) {
 
 // prepare loads a row into the table's frame and, for an update, assigns its new values. The new values determine which
 // lock is needed.
-func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *action, old []value, l rowLock, err error) {
+func (c *changer) prepare(
+	row engine.Row, decide func() (*action, error),
+) (a *action, old []value, l rowLock, err error) {
 	if a, err = decide(); a == nil || err != nil {
 		return nil, nil, l, err
 	}

@@ -104,7 +104,8 @@ func (c *changes) unrefer(t *changedTable, old []value, number uint32) {
 func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 	for _, n := range numbers {
 		at := rel.place(n)
-		if a[at].IsNull() != b[at].IsNull() || (!a[at].IsNull() && pgtypes.Compare(rel.columns[at].Type, a[at], b[at]) != 0) {
+		if a[at].IsNull() != b[at].IsNull() ||
+			(!a[at].IsNull() && pgtypes.Compare(rel.columns[at].Type, a[at], b[at]) != 0) {
 			return false
 		}
 		if pgtypes.IsCitext(rel.columns[at].Type) && !a[at].Same(b[at]) { // A change of case cascades too.
@@ -118,7 +119,8 @@ func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 // followOrDefer runs the check or the action of a foreign key, or defers the check.
 func (c *changes) followOrDefer(e event) error {
 	if acts := e.old != nil && e.action() != 'a'; !acts && c.live.Deferred(e.key.Constraint) {
-		c.live.DeferredChecks().add(checkTarget{constraint: e.key.Constraint, table: e.t, foreign: e.key}, e.number, e.old)
+		c.live.DeferredChecks().add(checkTarget{constraint: e.key.Constraint, table: e.t, foreign: e.key},
+			e.number, e.old)
 		return nil
 	}
 	return c.follow(e)
@@ -254,7 +256,9 @@ func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *in
 
 // referring locks and returns the newest child rows that reference a key. If there are any, it also locks their table.
 // For ForKeyShare, it returns at most one row.
-func (c *changes) referring(k *foreignKey, values []value, table, rows engine.LockModes) (list []engine.Row, err error) {
+func (c *changes) referring(
+	k *foreignKey, values []value, table, rows engine.LockModes,
+) (list []engine.Row, err error) {
 	locked := map[uint64]bool{}
 	for waited := true; waited; {
 		index, key, err := c.keyIn(k, false, values)
@@ -345,7 +349,8 @@ func (c *changes) present(e event) error {
 		if k.Match != 'f' || !slices.ContainsFunc(values, func(v value) bool { return !v.IsNull() }) {
 			return nil
 		}
-		return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"", k.child.Name, k.Name).
+		return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"",
+			k.child.Name, k.Name).
 			WithDetail("MATCH FULL does not allow mixing of null and nonnull key values."))
 	}
 
@@ -354,7 +359,8 @@ func (c *changes) present(e event) error {
 		return err
 	}
 
-	return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"", k.child.Name, k.Name).
+	return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"",
+		k.child.Name, k.Name).
 		WithDetail("Key%s is not present in table \"%s\".", c.describe(k, false, values), k.parent.Name))
 }
 
@@ -366,7 +372,8 @@ func (k *foreignKey) violated(format string, args ...any) *sqlstate.Error {
 
 // stillReferred returns the error for a parent row that is still referenced.
 func (c *changes) stillReferred(k *foreignKey, values []value) error {
-	err := k.violated("update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", k.parent.Name, k.Name, k.child.Name).
+	err := k.violated("update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"",
+		k.parent.Name, k.Name, k.child.Name).
 		WithDetail("Key%s is still referenced from table \"%s\".", c.describe(k, true, values), k.child.Name)
 	return (&guard{rel: &heapRelation{t: k.child}}).of(c.Session, err)
 }

@@ -67,7 +67,8 @@ func (g *guard) compute(f *frame, needed func(column int) bool) error {
 func (g *guard) regenerates(set []assignment, number int16) bool {
 	// A BEFORE trigger can change any column. As in PostgreSQL, a disabled trigger counts too.
 	for i := range g.rel.t.Triggers {
-		if (&trigger{Trigger: &g.rel.t.Triggers[i]}).is(engine.TriggerBefore | engine.TriggerRow | engine.TriggerUpdate) {
+		if (&trigger{Trigger: &g.rel.t.Triggers[i]}).is(engine.TriggerBefore |
+			engine.TriggerRow | engine.TriggerUpdate) {
 			return true
 		}
 	}
@@ -76,7 +77,9 @@ func (g *guard) regenerates(set []assignment, number int16) bool {
 
 // assigns reports whether one of the assignments has a column as its target.
 func (g *guard) assigns(set []assignment, number int16) bool {
-	return slices.ContainsFunc(set, func(a assignment) bool { return a.column != inCell && g.rel.columns[a.column].Attnum == number })
+	return slices.ContainsFunc(set, func(a assignment) bool {
+		return a.column != inCell && g.rel.columns[a.column].Attnum == number
+	})
 }
 
 func (g *guard) generatedPart(column int) Part {
@@ -90,13 +93,15 @@ func rejectValue(rel *heapRelation, column int, overriding string) error {
 	if !c.Generated && (c.Identity != 'a' || overriding != "") {
 		return nil
 	}
-	return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", c.Name), c, true)
+	return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways,
+		"cannot insert a non-DEFAULT value into column \"%s\"", c.Name), c, true)
 }
 
 // rejectUpdate is like rejectValue, for UPDATE.
 func rejectUpdate(rel *heapRelation, column int) error {
 	if c := &rel.t.Columns[rel.columns[column].Attnum-1]; c.Generated || c.Identity == 'a' {
-		return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "column \"%s\" can only be updated to DEFAULT", c.Name), c, false)
+		return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "column \"%s\" can only be updated to DEFAULT",
+			c.Name), c, false)
 	}
 	return nil
 }
@@ -117,7 +122,9 @@ func aboutGenerated(err *sqlstate.Error, c *engine.Column, insert bool) error {
 
 // Generation analyzes the expression of a generated column. It returns the text to store in the catalog, and the
 // columns that the expression reads.
-func Generation(s Session, x parser.Expr, written string, t *engine.Table, column *engine.Column) (text string, from []int16, err error) {
+func Generation(
+	s Session, x parser.Expr, written string, t *engine.Table, column *engine.Column,
+) (text string, from []int16, err error) {
 	a := &analyzer{s: s}
 	rel := newHeapRelation(s.Database(), t)
 	l := rowLevel(rel)
@@ -128,7 +135,8 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 		return "", nil, err
 	}
 	if len(l.aggs) > 0 {
-		return "", nil, sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in column generation expressions")
+		return "", nil, sqlstate.New(sqlstate.GroupingError,
+			"aggregate functions are not allowed in column generation expressions")
 	}
 
 	typ := pgtypes.OID(column.Type)
@@ -137,8 +145,10 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 		return "", nil, err
 	}
 	if fits == nil {
-		return "", nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but default expression is of type %s",
-			column.Name, pgtypes.Format(typ), pgtypes.Format(e.typ())).WithHint("You will need to rewrite or cast the expression.")
+		return "", nil, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"column \"%s\" is of type %s but default expression is of type %s",
+			column.Name, pgtypes.Format(typ), pgtypes.Format(e.typ())).
+			WithHint("You will need to rewrite or cast the expression.")
 	}
 	if from, err = generationColumns(fits, t); err != nil {
 		return "", nil, err
@@ -164,7 +174,8 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 		switch n := e.(type) {
 		case *rowExpr:
 			if n.names != nil {
-				err = sqlstate.New(sqlstate.InvalidObjectDefinition, "cannot use whole-row variable in column generation expression").
+				err = sqlstate.New(sqlstate.InvalidObjectDefinition,
+					"cannot use whole-row variable in column generation expression").
 					WithDetail("This would cause the generated column to depend on its own value.").At(int(n.at))
 			}
 		case *columnExpr:
@@ -172,15 +183,18 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 			case c == nil && n.name == "tableoid":
 				err = unsupported("tableoid in a column generation expression", n.at)
 			case c == nil:
-				err = sqlstate.Errorf(sqlstate.InvalidColumnReference, "cannot use system column \"%s\" in column generation expression", n.name).At(int(n.at))
+				err = sqlstate.Errorf(sqlstate.InvalidColumnReference,
+					"cannot use system column \"%s\" in column generation expression", n.name).At(int(n.at))
 			case c.Generated:
-				err = sqlstate.Errorf(sqlstate.InvalidObjectDefinition, "cannot use generated column \"%s\" in column generation expression", c.Name).
+				err = sqlstate.Errorf(sqlstate.InvalidObjectDefinition,
+					"cannot use generated column \"%s\" in column generation expression", c.Name).
 					WithDetail("A generated column cannot reference another generated column.").At(int(n.at))
 			case !slices.Contains(from, n.attnum):
 				from = append(from, n.attnum)
 			}
 		case *sublinkExpr:
-			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in column generation expression").At(int(n.at))
+			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in column generation expression").
+				At(int(n.at))
 		}
 
 		return err != nil
@@ -192,7 +206,8 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 var errNotImmutable error = sqlstate.New(sqlstate.InvalidObjectDefinition, "generation expression is not immutable")
 
 // reference matches a possibly qualified name at the start of a text.
-var reference = regexp.MustCompile(`^(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+")(?:\s*\.\s*(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+"))*`)
+var reference = regexp.MustCompile(
+	`^(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+")(?:\s*\.\s*(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+"))*`)
 
 // renamedAsWritten is like WithColumnName, for an expression that is stored as written. e is the analyzed expression.
 func renamedAsWritten(s Session, text string, e expr, number int16, name string) string {

@@ -30,7 +30,9 @@ func isString(t pgtypes.OID) bool {
 
 // hasLimits reports whether checkRow can find a fault. It leaves out user-defined functions, which must run only once.
 func (k *indexKey) hasLimits() bool {
-	includesString := slices.ContainsFunc(k.index.Include, func(n int16) bool { return isString(k.rel.columns[k.rel.place(n)].Type) })
+	includesString := slices.ContainsFunc(k.index.Include, func(n int16) bool {
+		return isString(k.rel.columns[k.rel.place(n)].Type)
+	})
 	return k.functions == nil && (k.mayFail || includesString || slices.ContainsFunc(k.types, isString))
 }
 
@@ -88,9 +90,11 @@ func (k *indexKey) checkRow(f *frame) error {
 	case indexRowSize(values, types, leastCompressed) <= maxBtreeRow:
 		return nil
 	case size > maxIndexRow:
-		return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row requires %d bytes, maximum size is %d", size, maxIndexRow))
+		return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"index row requires %d bytes, maximum size is %d", size, maxIndexRow))
 	default:
-		err := sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row size %d exceeds btree version 4 maximum %d for index \"%s\"", size, maxBtreeRow, k.index.Name)
+		err := sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"index row size %d exceeds btree version 4 maximum %d for index \"%s\"", size, maxBtreeRow, k.index.Name)
 		return f.Tolerate(err.WithHint("Values larger than 1/3 of a buffer page cannot be indexed.\n" +
 			"Consider a function index of an MD5 hash of the value, or use full text indexing."))
 	}

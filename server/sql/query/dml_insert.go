@@ -58,7 +58,9 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 }
 
 // insertAssignments analyzes the value for each column of a new row.
-func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *parser.InsertStmt) (set []assignment, err error) {
+func (s *scope) insertAssignments(
+	m *modification, rel *heapRelation, stmt *parser.InsertStmt,
+) (set []assignment, err error) {
 	columns, err := s.insertColumns(rel, stmt)
 	if err != nil {
 		return nil, err
@@ -86,7 +88,14 @@ func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *pars
 
 // row adds the columns of the table to the rows of the query. The execution fills them.
 func (s *scope) row(m *modification, rel *heapRelation, n *parser.RangeVar) *namespaceItem {
-	item := &namespaceItem{name: n.Name, relName: n.Name, schema: rel.t.Schema, relVisible: true, colVisible: true, pos: n.Pos}
+	item := &namespaceItem{
+		name:       n.Name,
+		relName:    n.Name,
+		schema:     rel.t.Schema,
+		relVisible: true,
+		colVisible: true,
+		pos:        n.Pos,
+	}
 	if n.Alias != nil {
 		item.name = n.Alias.Name
 		item.schema = 0
@@ -151,8 +160,10 @@ func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (colum
 		}
 
 		c := insertColumn{at, t}
-		if slices.ContainsFunc(columns, func(o insertColumn) bool { return o.at == at && !(o.isPart() && c.isPart()) }) {
-			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", t.Name).At(int(t.Pos))
+		if slices.ContainsFunc(columns,
+			func(o insertColumn) bool { return o.at == at && !(o.isPart() && c.isPart()) }) {
+			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", t.Name).
+				At(int(t.Pos))
 		}
 
 		columns = append(columns, c)
@@ -164,7 +175,9 @@ func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (colum
 
 // insertSource analyzes where the rows come from. It returns the value of each column, nil where the
 // column gets its default.
-func (s *scope) insertSource(m *modification, rel *heapRelation, columns []insertColumn, stmt *parser.InsertStmt) ([]expr, error) {
+func (s *scope) insertSource(
+	m *modification, rel *heapRelation, columns []insertColumn, stmt *parser.InsertStmt,
+) ([]expr, error) {
 	if stmt.Source == nil {
 		return make([]expr, len(rel.columns)), nil
 	}
@@ -180,7 +193,8 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 			return sqlstate.New(sqlstate.SyntaxError, "INSERT has more expressions than target columns").At(int(at))
 		}
 
-		return sqlstate.New(sqlstate.SyntaxError, "INSERT has more target columns than expressions").At(int(stmt.Columns[n].Pos))
+		return sqlstate.New(sqlstate.SyntaxError, "INSERT has more target columns than expressions").
+			At(int(stmt.Columns[n].Pos))
 	}
 
 	src := stmt.Source
@@ -201,7 +215,11 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 			m.q.from = &valuesSource{rows: rows, slot: slot}
 			values = make([]expr, len(values))
 			for i, e := range rows[0] {
-				values[i] = &columnExpr{info: info{t: e.typ(), mod: e.typmod()}, slot: slot + i, name: rel.columns[columns[i].at].Name}
+				values[i] = &columnExpr{
+					info: info{t: e.typ(), mod: e.typmod()},
+					slot: slot + i,
+					name: rel.columns[columns[i].at].Name,
+				}
 			}
 		}
 
@@ -229,7 +247,11 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 			at = src.Targets[i].Expr.Location()
 		}
 
-		c := &columnExpr{info: info{t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at, dom: q.cols[i].Domain}, slot: slot + i, name: q.cols[i].Name}
+		c := &columnExpr{
+			info: info{t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at, dom: q.cols[i].Domain},
+			slot: slot + i,
+			name: q.cols[i].Name,
+		}
 		if values[i], err = s.assignPart(rel, columns[i].at, columns[i].name, c); err != nil {
 			return nil, err
 		}
@@ -242,7 +264,9 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 }
 
 // given returns the value of each column of the relation. It combines assignments to parts of the same column.
-func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, overriding string) (given []expr, err error) {
+func (s *scope) given(
+	rel *heapRelation, columns []insertColumn, values []expr, overriding string,
+) (given []expr, err error) {
 	given = make([]expr, len(rel.columns))
 	for i, e := range values {
 		c := columns[i]
@@ -272,11 +296,18 @@ func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, 
 }
 
 // insertValues analyzes the rows of VALUES, and coerces each value to the type of its column.
-func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *parser.SelectStmt, check func(int, parser.Pos) error, overriding string) (rows [][]expr, err error) {
+func (s *scope) insertValues(
+	rel *heapRelation,
+	columns []insertColumn,
+	src *parser.SelectStmt,
+	check func(int, parser.Pos) error,
+	overriding string,
+) (rows [][]expr, err error) {
 	in := s.inClause(kindValues)
 	for list := range in.expandedRows(src.Values) {
 		if len(rows) > 0 && len(list) != len(rows[0]) {
-			return nil, sqlstate.New(sqlstate.SyntaxError, "VALUES lists must all be the same length").At(int(list[0].Location()))
+			return nil, sqlstate.New(sqlstate.SyntaxError, "VALUES lists must all be the same length").
+				At(int(list[0].Location()))
 		}
 		if err := check(len(list), list[min(len(columns), len(list)-1)].Location()); err != nil {
 			return nil, err
@@ -326,7 +357,9 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 }
 
 // insertQuery analyzes the query of INSERT … SELECT. Untyped literals get the type of their target column.
-func (s *scope) insertQuery(rel *heapRelation, columns []insertColumn, src *parser.SelectStmt, check func(int, parser.Pos) error) (*query, error) {
+func (s *scope) insertQuery(
+	rel *heapRelation, columns []insertColumn, src *parser.SelectStmt, check func(int, parser.Pos) error,
+) (*query, error) {
 	s.a.inserted = src
 	q, err := s.a.query(src, s.level)
 	if err != nil {
@@ -369,7 +402,8 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	m.onConflict = on
 
 	if c.Update && c.Constraint == "" && c.Elements == nil {
-		return sqlstate.New(sqlstate.SyntaxError, "ON CONFLICT DO UPDATE requires inference specification or constraint name").
+		return sqlstate.New(sqlstate.SyntaxError,
+			"ON CONFLICT DO UPDATE requires inference specification or constraint name").
 			WithHint("For example, ON CONFLICT (column_name).").At(int(c.Pos))
 	}
 
@@ -391,7 +425,11 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	}
 
 	s.viewPrivileges()
-	s.a.changes = append(s.a.changes, rowAccess{table: rel.t.OID, privilege: verbUpdate.privilege(), columns: []int16{}})
+	s.a.changes = append(s.a.changes, rowAccess{
+		table:     rel.t.OID,
+		privilege: verbUpdate.privilege(),
+		columns:   []int16{},
+	})
 	s.names = []*namespaceItem{item, excluded}
 
 	if on.set, err = s.setClauses(m, rel, c.Set); err != nil {
@@ -420,7 +458,8 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 
 		constraint := s.a.namedConstraint(named, c.Constraint)
 		if constraint == nil {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, named.Name)
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist",
+				c.Constraint, named.Name)
 		}
 
 		for _, k := range m.guard.keys {
@@ -454,7 +493,8 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 	}
 
 	if found == nil && !s.a.definingBody() {
-		return nil, sqlstate.New(sqlstate.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+		return nil, sqlstate.New(sqlstate.InvalidColumnReference,
+			"there is no unique or exclusion constraint matching the ON CONFLICT specification")
 	}
 
 	return found, nil

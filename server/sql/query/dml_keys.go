@@ -24,7 +24,8 @@ func (m *modification) setKeyTable(db *engine.Database, t *engine.Table) error {
 // pg_dump can write, has no effect.
 func (m *modification) finishKeyChange() error {
 	if m.onConflict != nil && m.onConflict.update {
-		return m.keyTable.Unsupported("ON CONFLICT DO UPDATE").WithHint("Omit the clause. If the key already exists, a plain INSERT advances its counter to the given value, but never moves it backward.")
+		return m.keyTable.Unsupported("ON CONFLICT DO UPDATE").
+			WithHint("Omit the clause. If the key already exists, a plain INSERT advances its counter to the given value, but never moves it backward.")
 	}
 	return nil
 }

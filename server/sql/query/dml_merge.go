@@ -50,7 +50,11 @@ func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 		return err
 	}
 
-	visible := map[parser.MergeMatch][]*namespaceItem{parser.Matched: both, parser.NotMatchedByTarget: source, parser.NotMatchedBySource: {table}}
+	visible := map[parser.MergeMatch][]*namespaceItem{
+		parser.Matched:            both,
+		parser.NotMatchedByTarget: source,
+		parser.NotMatchedBySource: {table},
+	}
 	for i := range stmt.When {
 		s.names = visible[stmt.When[i].Match]
 		if err := s.mergeWhen(m, rel, &stmt.When[i]); err != nil {
@@ -91,7 +95,10 @@ func (s *scope) keepUnmatched(m *modification, join *joinSource) {
 
 	// All columns of a source row can be NULL, so an extra column shows whether there is a source row.
 	m.sourceMarker = &relColumn{typ: pgtypes.Bool, typmod: -1, slot: s.newSlots(1)}
-	marker := &valuesSource{rows: [][]expr{{&constExpr{info: typed(pgtypes.Bool, 0), v: pgtypes.NewBool(true)}}}, slot: m.sourceMarker.slot}
+	marker := &valuesSource{
+		rows: [][]expr{{&constExpr{info: typed(pgtypes.Bool, 0), v: pgtypes.NewBool(true)}}},
+		slot: m.sourceMarker.slot,
+	}
 	join.left = &joinSource{left: marker, right: join.left, kind: parser.JoinCross}
 }
 
@@ -104,7 +111,8 @@ func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 	ended := map[parser.MergeMatch]bool{}
 	for _, w := range stmt.When {
 		if ended[w.Match] {
-			return sqlstate.New(sqlstate.SyntaxError, "unreachable WHEN clause specified after unconditional WHEN clause")
+			return sqlstate.New(sqlstate.SyntaxError,
+				"unreachable WHEN clause specified after unconditional WHEN clause")
 		}
 		ended[w.Match] = w.Condition == nil
 	}
@@ -130,7 +138,8 @@ func (s *scope) mergeWhen(m *modification, rel *heapRelation, c *parser.MergeWhe
 			return err
 		}
 		if column := systemColumnIn(e); column != nil {
-			return sqlstate.Errorf(sqlstate.InvalidColumnReference, "cannot use system column \"%s\" in MERGE WHEN condition", column.name).At(int(column.at))
+			return sqlstate.Errorf(sqlstate.InvalidColumnReference,
+				"cannot use system column \"%s\" in MERGE WHEN condition", column.name).At(int(column.at))
 		}
 
 		w.condition = len(m.q.targets)

@@ -46,7 +46,8 @@ func (r *Running) InTrigger() bool { return r.triggers > 0 }
 
 // ErrInUse returns the error for a statement that is not allowed on a table that a waiting statement uses.
 func ErrInUse(statement, table string) error {
-	return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", statement, table)
+	return sqlstate.Errorf(sqlstate.ObjectInUse,
+		"cannot %s \"%s\" because it is being used by active queries in this session", statement, table)
 }
 
 // CallFunction implements Session.
@@ -84,7 +85,9 @@ func (c *changer) changedByNested(number uint32) bool {
 	if !c.hasNestedWrites() || c.touched[number] {
 		return false
 	}
-	return !slices.ContainsFunc(c.changers, func(other *changer) bool { return other.t == c.t && other.touched[number] })
+	return !slices.ContainsFunc(c.changers, func(other *changer) bool {
+		return other.t == c.t && other.touched[number]
+	})
 }
 
 // errTriggered returns the error for a row that a nested statement has changed. action is what the statement was

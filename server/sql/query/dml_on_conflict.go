@@ -88,7 +88,8 @@ func (c *changer) updateExisting(row engine.Row) error {
 	number := row.Number
 	byNested := c.hasNestedWrites() && c.t.tx.Made(c.t.rel.t.OID, row) && !c.versionsOf(c.t.rel).seen.Rows.Has(row)
 	if c.touched[number] || byNested {
-		return sqlstate.New(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
+		return sqlstate.New(sqlstate.CardinalityViolation,
+			"ON CONFLICT DO UPDATE command cannot affect row a second time").
 			WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 	}
 

@@ -25,7 +25,8 @@ func (m *modification) inColumnOrder(set []assignment) []assignment {
 
 		first := maxTargets
 		for _, reader := range set {
-			if reader.column != inCell && anyExpr(m.q.targets[reader.target], func(e expr) bool { return e == expr(a.old) }) {
+			if reader.column != inCell &&
+				anyExpr(m.q.targets[reader.target], func(e expr) bool { return e == expr(a.old) }) {
 				first = min(first, reader.column)
 			}
 		}

@@ -85,7 +85,8 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 	matches := 0
 	differs := func(c *columnExpr) bool {
 		a, b := f.row[c.slot], other[c.slot]
-		return a.IsNull() != b.IsNull() || (!a.IsNull() && f.Style().Describe(c.typ(), a) != f.Style().Describe(c.typ(), b))
+		return a.IsNull() != b.IsNull() ||
+			(!a.IsNull() && f.Style().Describe(c.typ(), a) != f.Style().Describe(c.typ(), b))
 	}
 	for row := range rows.All {
 		if f.tick() != nil || k.rel.decodeFor(f.Session, row, other) != nil {

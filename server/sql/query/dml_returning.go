@@ -70,11 +70,13 @@ func (r *returningScope) setNames(aliases []parser.ReturningAlias) error {
 			keyword = "NEW"
 		}
 		if *name != "" {
-			return sqlstate.Errorf(sqlstate.SyntaxError, "%s cannot be specified multiple times", keyword).At(int(a.Pos))
+			return sqlstate.Errorf(sqlstate.SyntaxError, "%s cannot be specified multiple times", keyword).
+				At(int(a.Pos))
 		}
 		if a.Name == r.oldName || a.Name == r.newName ||
 			slices.ContainsFunc(r.s.names, func(n *namespaceItem) bool { return n.relVisible && n.name == a.Name }) {
-			return sqlstate.Errorf(sqlstate.DuplicateAlias, `table name "%s" specified more than once`, a.Name).At(int(a.Pos))
+			return sqlstate.Errorf(sqlstate.DuplicateAlias, `table name "%s" specified more than once`, a.Name).
+				At(int(a.Pos))
 		}
 
 		*name = a.Name
@@ -145,7 +147,8 @@ func (s *scope) mergeActionCall(c *parser.FuncCall) (expr, error) {
 		depth++
 	}
 
-	return nil, sqlstate.New(sqlstate.SyntaxError, "MERGE_ACTION() can only be used in the RETURNING list of a MERGE command").At(int(c.Pos))
+	return nil, sqlstate.New(sqlstate.SyntaxError,
+		"MERGE_ACTION() can only be used in the RETURNING list of a MERGE command").At(int(c.Pos))
 }
 
 // setReturned stores a version of the modified row in OLD or NEW. If values is nil, that version does not exist.

@@ -32,7 +32,8 @@ func MayBeKey(t *engine.Table, column int16) bool {
 
 // ShuffledKeyWarning returns the warning for a key column that a shuffled sequence fills.
 func ShuffledKeyWarning(t *engine.Table, column int16, seq *engine.Sequence) *sqlstate.Error {
-	return sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" gets unordered values from shuffled sequence \"%s\"",
+	return sqlstate.Warningf(sqlstate.Warning,
+		"column \"%s\" of table \"%s\" gets unordered values from shuffled sequence \"%s\"",
 		t.Columns[column-1].Name, t.Name, seq.Name).
 		WithDetail("A client that expects generated keys to ascend can give its objects each other's keys. SQLAlchemy 2 does so when it inserts several rows.").
 		WithHint("Use the shuffled values in a column other than the primary key, or pass use_insertmanyvalues=False to SQLAlchemy's create_engine.")
@@ -44,7 +45,8 @@ func ShuffledKeyWarning(t *engine.Table, column int16, seq *engine.Sequence) *sq
 func (c *changer) warnShuffledKey(before uint64) {
 	src, ok := c.q.from.(*subquerySource)
 	// With LIMIT, OFFSET or DISTINCT ON, ORDER BY selects rows, and says nothing about keys.
-	if !ok || c.verb != verbInsert || len(src.q.sort) == 0 || src.q.limit != nil || src.q.offset != nil || len(src.q.on) > 0 {
+	if !ok || c.verb != verbInsert || len(src.q.sort) == 0 || src.q.limit != nil ||
+		src.q.offset != nil || len(src.q.on) > 0 {
 		return
 	}
 

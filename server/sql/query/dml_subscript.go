@@ -14,7 +14,9 @@ import (
 
 // partType returns the type of the value that an assignment to a part of a column requires. Unless domain is 0, the
 // value must also belong to that domain.
-func (a *analyzer) partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domain pgtypes.OID, err error) {
+func (a *analyzer) partType(
+	rel *heapRelation, column int, t *parser.AssignTarget,
+) (typ, domain pgtypes.OID, err error) {
 	c := rel.columns[column]
 	typ = c.Type
 	domain = pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain)
@@ -22,7 +24,8 @@ func (a *analyzer) partType(rel *heapRelation, column int, t *parser.AssignTarge
 	for i, step := range t.Indirection {
 		switch {
 		case step.Star:
-			return 0, 0, sqlstate.New(sqlstate.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(int(t.Pos))
+			return 0, 0, sqlstate.New(sqlstate.FeatureNotSupported, "row expansion via \"*\" is not supported here").
+				At(int(t.Pos))
 		case step.Field != "":
 			if i > 0 && !slice {
 				typ = pgtypes.ElemOf(typ)
@@ -65,7 +68,8 @@ func (s *scope) assignPart(rel *heapRelation, column int, t *parser.AssignTarget
 	}
 
 	if r == nil {
-		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "subscripted assignment to \"%s\" requires type %s but expression is of type %s",
+		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"subscripted assignment to \"%s\" requires type %s but expression is of type %s",
 			t.Name, pgtypes.Format(typ), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.").At(int(t.Pos))
 	}
@@ -80,7 +84,11 @@ func (s *scope) storePart(rel *heapRelation, column int, t *parser.AssignTarget,
 		return nil, err
 	}
 	c := rel.columns[column]
-	return &storeExpr{info: info{t: c.Type, mod: c.Typmod, at: t.Pos, dom: s.a.arrayDomain(domainAt(rel, c.Attnum))}, to: to, part: part}, nil
+	return &storeExpr{
+		info: info{t: c.Type, mod: c.Typmod, at: t.Pos, dom: s.a.arrayDomain(domainAt(rel, c.Attnum))},
+		to:   to,
+		part: part,
+	}, nil
 }
 
 // wholeDomain checks a column's value after assignments to its parts, if its type is a domain over an array.
@@ -150,7 +158,8 @@ func (e *storeExpr) eval(f *frame) (value, error) {
 
 var (
 	errSubscripts error = sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts")
-	errArraySize  error = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", pgtypes.MaxArraySize)
+	errArraySize  error = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)",
+		pgtypes.MaxArraySize)
 	errSourceSize error = sqlstate.New(sqlstate.ArraySubscriptError, "source array too small")
 )
 
@@ -224,7 +233,8 @@ func newSlice(elem pgtypes.OID, lower, upper []*int64, from []value) (value, err
 	total := int64(1)
 	for i := range lower {
 		if lower[i] == nil || upper[i] == nil {
-			return value{}, sqlstate.New(sqlstate.ArraySubscriptError, "array slice subscript must provide both boundaries").
+			return value{}, sqlstate.New(sqlstate.ArraySubscriptError,
+				"array slice subscript must provide both boundaries").
 				WithDetail("When assigning to a slice of an empty array value, slice boundaries must be fully specified.")
 		}
 
@@ -234,7 +244,8 @@ func newSlice(elem pgtypes.OID, lower, upper []*int64, from []value) (value, err
 			return value{}, errArraySize
 		}
 		if *upper[i] == math.MaxInt32 {
-			return value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array lower bound is too large: %d", *lower[i])
+			return value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+				"array lower bound is too large: %d", *lower[i])
 		}
 
 		out.Dims = append(out.Dims, pgtypes.Dim{Lower: int32(*lower[i]), Len: int32(n)})

@@ -104,11 +104,14 @@ func (x *trigger) is(kind engine.TriggerType) bool {
 }
 
 // applies reports whether a trigger fires for a change. set lists the assignments of an update.
-func (c *changes) applies(t *changedTable, x *trigger, kind engine.TriggerType, set []assignment, old, next []value) (bool, error) {
+func (c *changes) applies(
+	t *changedTable, x *trigger, kind engine.TriggerType, set []assignment, old, next []value,
+) (bool, error) {
 	if !x.is(kind) || (x.Enabled != 'A' && c.isReplica() != (x.Enabled == 'R')) {
 		return false, nil
 	}
-	if kind&engine.TriggerUpdate != 0 && len(x.Columns) > 0 && !slices.ContainsFunc(x.Columns, func(n int16) bool { return t.updates(set, n) }) {
+	if kind&engine.TriggerUpdate != 0 && len(x.Columns) > 0 &&
+		!slices.ContainsFunc(x.Columns, func(n int16) bool { return t.updates(set, n) }) {
 		return false, nil
 	}
 	if x.when == nil {
@@ -155,7 +158,12 @@ func (c *changes) beforeRow(t *changedTable, event engine.TriggerType, set []ass
 			}
 		}
 
-		result, err := c.fire(t, &triggerCall{trigger: x, event: event, old: t.triggers.record(old), new: t.triggers.record(next)})
+		result, err := c.fire(t, &triggerCall{
+			trigger: x,
+			event:   event,
+			old:     t.triggers.record(old),
+			new:     t.triggers.record(next),
+		})
 		if result.IsNull() || err != nil {
 			return false, err
 		}
@@ -175,7 +183,8 @@ func (c *changes) beforeRow(t *changedTable, event engine.TriggerType, set []ass
 func (t *changedTable) adopt(result value) error {
 	row := result.Record()
 	if row == nil || !slices.EqualFunc(row.Types, t.triggers.types, sameValues) {
-		return sqlstate.New(sqlstate.DatatypeMismatch, "returned row structure does not match the structure of the triggering table")
+		return sqlstate.New(sqlstate.DatatypeMismatch,
+			"returned row structure does not match the structure of the triggering table")
 	}
 	copy(t.f.row, row.Fields)
 	return nil
@@ -183,7 +192,9 @@ func (t *changedTable) adopt(result value) error {
 
 // afterRow queues the AFTER ROW triggers for a change. old is nil for an insert, and next is nil for a delete. The
 // events of the row's foreign keys begin at position first in the queue.
-func (c *changes) afterRow(t *changedTable, event engine.TriggerType, set []assignment, old, next []value, first int) error {
+func (c *changes) afterRow(
+	t *changedTable, event engine.TriggerType, set []assignment, old, next []value, first int,
+) error {
 	if t.triggers == nil {
 		return nil
 	}
@@ -310,7 +321,11 @@ func (m *modification) statementEvents() (events []engine.TriggerType, set []ass
 		}
 	}
 
-	for v, event := range [...]engine.TriggerType{verbInsert: engine.TriggerInsert, verbUpdate: engine.TriggerUpdate, verbDelete: engine.TriggerDelete} {
+	for v, event := range [...]engine.TriggerType{
+		verbInsert: engine.TriggerInsert,
+		verbUpdate: engine.TriggerUpdate,
+		verbDelete: engine.TriggerDelete,
+	} {
 		if verbs[v] {
 			events = append(events, event)
 		}
@@ -373,7 +388,14 @@ func (c *changes) fire(t *changedTable, call *triggerCall) (result value, err er
 		return unchanged, nil // A nested statement has dropped the trigger.
 	}
 
-	data := &spi.TriggerData{Trigger: call.Trigger, Table: t.rel.t, Event: call.event, Row: t.triggers.row, Old: call.old, New: call.new}
+	data := &spi.TriggerData{
+		Trigger: call.Trigger,
+		Table:   t.rel.t,
+		Event:   call.event,
+		Row:     t.triggers.row,
+		Old:     call.old,
+		New:     call.new,
+	}
 	if schema, ok := db.SchemaByOID(table.Schema); ok {
 		data.Schema = schema.Name
 	}
@@ -404,7 +426,8 @@ func (c *changes) suppressRedundant(t *changedTable, call *triggerCall) (value, 
 	}
 
 	if wrong != "" {
-		return value{}, sqlstate.Errorf(sqlstate.TriggerProtocolViolated, "suppress_redundant_updates_trigger: must be called %s", wrong)
+		return value{}, sqlstate.Errorf(sqlstate.TriggerProtocolViolated,
+			"suppress_redundant_updates_trigger: must be called %s", wrong)
 	}
 
 	old, err := t.rel.encode(c.live, call.old.Record().Fields)

@@ -150,7 +150,8 @@ func checkRowReference(t *engine.Table, typ engine.TriggerType, c *columnExpr, w
 		return invalid("DELETE trigger's WHEN condition cannot reference NEW values")
 	case !isNew || typ&engine.TriggerBefore == 0:
 	case c.attnum < 0:
-		return sqlstate.New(sqlstate.FeatureNotSupported, "BEFORE trigger's WHEN condition cannot reference NEW system columns").At(int(c.at))
+		return sqlstate.New(sqlstate.FeatureNotSupported,
+			"BEFORE trigger's WHEN condition cannot reference NEW system columns").At(int(c.at))
 	case whole && slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return c.Generated && !c.Dropped }):
 		return invalid(generated).WithDetail("A whole-row reference is used and the table contains generated columns.")
 	case !whole && t.ColumnAt(c.attnum).Generated:

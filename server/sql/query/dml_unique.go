@@ -169,7 +169,8 @@ func (c *changes) violated(t *changedTable, k rowKey) error {
 		reads.note(table, k.indexKey, k.bytes)
 	}
 
-	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
+	err := sqlstate.Errorf(sqlstate.UniqueViolation,
+		"duplicate key value violates unique constraint \"%s\"", k.index.Name)
 	if k.readable(t.f.execution) {
 		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
 	}

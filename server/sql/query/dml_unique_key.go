@@ -102,7 +102,8 @@ func (t *changedTable) isolatedKey(k *indexKey) (key rowKey, err error) {
 // field bytes is nil if there is none.
 func (c *changes) keylessTwin(t *changedTable, k *indexKey) (none rowKey, err error) {
 	load := c.running.Load
-	if !k.isStored() || t.keyMode == Isolated || (load != nil && load.Omitted(Part{Kind: PartIndex, OID: k.index.OID})) {
+	if !k.isStored() || t.keyMode == Isolated ||
+		(load != nil && load.Omitted(Part{Kind: PartIndex, OID: k.index.OID})) {
 		return none, nil
 	}
 	if has, err := c.hasKeylessRows(t, k); !has || err != nil {

@@ -50,7 +50,9 @@ func (s *scope) delete(m *modification, stmt *parser.DeleteStmt) error {
 }
 
 // changed analyzes the target table, and builds a FROM list of that table followed by the other relations.
-func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []parser.TableRef, cursor string) (*heapRelation, error) {
+func (s *scope) changed(
+	m *modification, v verb, n *parser.RangeVar, others []parser.TableRef, cursor string,
+) (*heapRelation, error) {
 	if cursor != "" {
 		return nil, unsupported("WHERE CURRENT OF", n.Pos)
 	}
@@ -160,7 +162,9 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 }
 
 // updateValue analyzes the new value of a column.
-func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.AssignTarget, from updateSource) (expr, error) {
+func (s *scope) updateValue(
+	in *scope, rel *heapRelation, column int, t *parser.AssignTarget, from updateSource,
+) (expr, error) {
 	if _, ok := from.syntax.(*parser.SetToDefault); ok {
 		if len(t.Indirection) > 0 {
 			return nil, errPartDefault(t)
@@ -218,10 +222,12 @@ func (s *scope) sources(c *parser.SetClause) (list []updateSource, row *sourceRo
 	case err != nil:
 		return nil, nil, err
 	case list == nil:
-		return nil, nil, sqlstate.New(sqlstate.FeatureNotSupported, "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression").
+		return nil, nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression").
 			At(int(c.Expr.Location()))
 	case len(list) != len(c.Targets):
-		return nil, nil, sqlstate.New(sqlstate.SyntaxError, "number of columns does not match number of values").At(int(c.Expr.Location()))
+		return nil, nil, sqlstate.New(sqlstate.SyntaxError, "number of columns does not match number of values").
+			At(int(c.Expr.Location()))
 	}
 
 	return list, row, nil
@@ -256,7 +262,11 @@ func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sou
 	whole.Query = &parser.SelectStmt{
 		Pos:     x.Query.Pos,
 		Targets: []parser.ResTarget{{Expr: &parser.ColumnRef{Fields: []string{name}, Pos: x.Pos}}},
-		From:    []parser.TableRef{&parser.RangeSubselect{Query: x.Query, Alias: &parser.Alias{Name: name}, Pos: x.Pos}},
+		From: []parser.TableRef{&parser.RangeSubselect{
+			Query: x.Query,
+			Alias: &parser.Alias{Name: name},
+			Pos:   x.Pos,
+		}},
 	}
 
 	e, err := s.expr(&whole)
@@ -266,7 +276,11 @@ func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sou
 
 	row = &sourceRow{e, &cellExpr{info: typed(pgtypes.Record, x.Pos), slot: s.a.newCell()}}
 	for i, c := range e.(*sublinkExpr).q.targets[0].(*rowExpr).args {
-		list = append(list, updateSource{e: &fieldExpr{info: info{t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c)}, arg: row.cell, index: i}})
+		list = append(list, updateSource{e: &fieldExpr{
+			info:  info{t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c)},
+			arg:   row.cell,
+			index: i,
+		}})
 	}
 
 	return list, row, nil

@@ -50,7 +50,13 @@ func (s *scope) targetView(t *engine.Table, v verb) (*heapRelation, error) {
 		return nil, err
 	}
 
-	through := &viewTarget{stack: stack, verb: v, rel: newHeapRelation(s.a.s.Database(), table), computed: map[int]computedColumn{}, assigned: map[int16]int16{}}
+	through := &viewTarget{
+		stack:    stack,
+		verb:     v,
+		rel:      newHeapRelation(s.a.s.Database(), table),
+		computed: map[int]computedColumn{},
+		assigned: map[int16]int16{},
+	}
 	s.a.reads = append(s.a.reads, readRelation{relation: t.OID, use: &through.read, when: &through.read})
 	for _, l := range stack {
 		s.a.reads = append(s.a.reads, readRelation{relation: l.below, as: l.reader(), use: l.read, when: &through.read})
@@ -143,7 +149,8 @@ func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 	view := through.stack[0].t
 	_, own := view.Column(t.Name)
 	if own == 0 {
-		return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", t.Name, view.Name).At(int(t.Pos))
+		return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist",
+			t.Name, view.Name).At(int(t.Pos))
 	}
 
 	number, err := through.stack.column(own, through.verb)
@@ -151,7 +158,8 @@ func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 		return 0, err
 	}
 	if before := through.assigned[number]; before != 0 && before != own {
-		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "multiple assignments to same column \"%s\"", through.rel.t.Columns[number-1].Name)
+		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "multiple assignments to same column \"%s\"",
+			through.rel.t.Columns[number-1].Name)
 	}
 
 	through.assigned[number] = own
@@ -303,7 +311,11 @@ func (through *viewTarget) restrict(shown, above expr, barrier bool) expr {
 
 	if guarded != nil {
 		boolean := typed(pgtypes.Bool, 0)
-		shown = &caseExpr{info: boolean, whens: []caseWhen{{shown, conjunction(guarded)}}, els: &constExpr{info: boolean, v: pgtypes.NewBool(false)}}
+		shown = &caseExpr{
+			info:  boolean,
+			whens: []caseWhen{{shown, conjunction(guarded)}},
+			els:   &constExpr{info: boolean, v: pgtypes.NewBool(false)},
+		}
 	}
 
 	return conjunction(append(conjuncts(shown), free...))
@@ -388,7 +400,8 @@ func (c *changer) checkViews(number uint32) error {
 			continue
 		}
 
-		refused := sqlstate.Errorf(sqlstate.WithCheckOptionViolation, "new row violates check option for view \"%s\"", check.view)
+		refused := sqlstate.Errorf(sqlstate.WithCheckOptionViolation,
+			"new row violates check option for view \"%s\"", check.view)
 		if row := describeRow(c.t.f, c.t.rel); row != "" {
 			refused = refused.WithDetail("Failing row contains %s.", row)
 		}

@@ -55,9 +55,11 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 	for _, e := range q.targets[:len(q.cols)] {
 		switch c, ok := e.(*columnExpr); {
 		case !ok:
-			l.columns = append(l.columns, viewColumn{obstacle: "View columns that are not columns of their base relation are not updatable."})
+			l.columns = append(l.columns,
+				viewColumn{obstacle: "View columns that are not columns of their base relation are not updatable."})
 		case c.attnum < 0:
-			l.columns = append(l.columns, viewColumn{obstacle: "View columns that refer to system columns are not updatable."})
+			l.columns = append(l.columns,
+				viewColumn{obstacle: "View columns that refer to system columns are not updatable."})
 		default:
 			l.columns = append(l.columns, viewColumn{number: c.attnum})
 		}
@@ -100,7 +102,8 @@ func (v *viewSession) obstacleIn(q *query) string {
 
 // obstacleTo returns why a kind of statement can't change the view, or "".
 func (l *viewLayer) obstacleTo(v verb) string {
-	if l.obstacle == "" && v != verbDelete && !slices.ContainsFunc(l.columns, func(c viewColumn) bool { return c.number > 0 }) {
+	if l.obstacle == "" && v != verbDelete &&
+		!slices.ContainsFunc(l.columns, func(c viewColumn) bool { return c.number > 0 }) {
 		return withoutColumns
 	}
 	return l.obstacle
@@ -127,7 +130,8 @@ func CheckViewOption(s Session, t *engine.Table) error {
 		return err
 	}
 
-	return sqlstate.New(sqlstate.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views").
+	return sqlstate.New(sqlstate.FeatureNotSupported,
+		"WITH CHECK OPTION is supported only on automatically updatable views").
 		WithHint("%s", l.obstacleTo(verbUpdate))
 }
 
@@ -151,7 +155,8 @@ func stackOf(s Session, t *engine.Table, v verb) (stack viewStack, table *engine
 		var ok bool
 		if t, ok = s.Database().TableByOID(l.below); !ok {
 			_, name, _ := namespace.RelationByOID(s, l.below)
-			return nil, nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", name)
+			return nil, nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+				"permission denied: \"%s\" is a system catalog", name)
 		}
 	}
 
@@ -163,7 +168,8 @@ func (stack viewStack) column(number int16, v verb) (int16, error) {
 	for _, l := range stack {
 		c := l.columns[number-1]
 		if c.number == 0 {
-			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"", v.doing(), l.t.Columns[number-1].Name, l.t.Name).
+			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"",
+				v.doing(), l.t.Columns[number-1].Name, l.t.Name).
 				WithDetail("%s", c.obstacle)
 		}
 		number = c.number

@@ -20,7 +20,8 @@ func BenchmarkSmallCalls(b *testing.B) {
 		"json":    "to_jsonb($1::text) ->> 0",
 	} {
 		b.Run(name, func(b *testing.B) {
-			benchmarkExecute(b, "SELECT count("+expression+") FROM generate_series(1, 1000) a", pgtypes.NewText("A short name"))
+			benchmarkExecute(b, "SELECT count("+expression+") FROM generate_series(1, 1000) a",
+				pgtypes.NewText("A short name"))
 		})
 	}
 }

@@ -22,7 +22,8 @@ type probeExpr struct {
 
 func (e *probeExpr) eval(f *frame) (value, error) {
 	if slices.Contains(f.joins.building, e.join) {
-		return value{}, sqlstate.New(sqlstate.InternalError, "a join condition was evaluated while the hash table for that join was being built")
+		return value{}, sqlstate.New(sqlstate.InternalError,
+			"a join condition was evaluated while the hash table for that join was being built")
 	}
 	return e.arg.eval(f)
 }

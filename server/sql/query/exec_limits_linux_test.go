@@ -159,7 +159,8 @@ func bindProbe(p *probe, c function.Call) *callExpr {
 		e.args = append(e.args, &constExpr{info: typed(typ, 0)})
 	}
 
-	if (c.Fn.Kind == 'a' && function.FindAggregate(c.Fn) != nil) || (c.Fn.Kind == 'f' && (&analyzer{s: p}).bind(e) == nil) {
+	if (c.Fn.Kind == 'a' && function.FindAggregate(c.Fn) != nil) ||
+		(c.Fn.Kind == 'f' && (&analyzer{s: p}).bind(e) == nil) {
 		return e
 	}
 
@@ -171,7 +172,9 @@ const functionStep = 23
 
 func TestEveryFunctionIsBounded(t *testing.T) {
 	sc := testScale(t)
-	functions := slices.DeleteFunc(allFunctions(), func(fn *builtin.Function) bool { return internal(fn) && fn.Kind != 'a' })
+	functions := slices.DeleteFunc(allFunctions(), func(fn *builtin.Function) bool {
+		return internal(fn) && fn.Kind != 'a'
+	})
 	functions = sample(t, functionStep, functions)
 	large := newShapes(sc.argument, sc.digits)
 	medium := newShapes(sc.unmetered/2-1024, sc.digits)
@@ -233,7 +236,8 @@ func TestEveryFunctionChargesBeforeItAllocates(t *testing.T) {
 					step = p.step
 				}
 				if step >= sc.argument {
-					t.Errorf("%s%s: allocated %d bytes without a check", signature([]string{fn.Name}, nil, c.Args), name, step)
+					t.Errorf("%s%s: allocated %d bytes without a check",
+						signature([]string{fn.Name}, nil, c.Args), name, step)
 				}
 			}
 		}
@@ -308,7 +312,8 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 	for _, fn := range sample(t, functionStep, allFunctions()) {
 		impl := function.Find(fn)
 		if impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
-			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))
+			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl},
+				slices.Repeat([]value{long}, len(fn.Args)))
 			if sqlstate.CodeOf(err) != sqlstate.ProgramLimitExceeded {
 				t.Errorf("%s: got %v, want 54000", fn.Name, err)
 			}
@@ -330,8 +335,11 @@ func TestEveryTypeIsBounded(t *testing.T) {
 
 	var inputs []string
 	for _, size := range []int{sc.argument, sc.unmetered - 16} {
-		for _, f := range [][3]string{{"", "1", ""}, {"", " ", "1"}, {"", "1 ", ""}, {"{", "1,", "1}"}, {"[", "1,", "1]"}, {"{", "1e9999,", "1}"},
-			{"[", "1e9999,", "1]"}, {`{"`, "x", `"}`}, {`\x`, "00", ""}, {"", "a=>b,", "a=>b"}, {"{", `"b":1,"a":2,`, `"c":3}`}, {"(", "(1,1),", "(1,1))"}} {
+		for _, f := range [][3]string{
+			{"", "1", ""}, {"", " ", "1"}, {"", "1 ", ""}, {"{", "1,", "1}"}, {"[", "1,", "1]"}, {"{", "1e9999,", "1}"},
+			{"[", "1e9999,", "1]"}, {`{"`, "x", `"}`}, {`\x`, "00", ""}, {"", "a=>b,", "a=>b"},
+			{"{", `"b":1,"a":2,`, `"c":3}`}, {"(", "(1,1),", "(1,1))"},
+		} {
 			inputs = append(inputs, f[0]+strings.Repeat(f[1], size/len(f[1]))+f[2])
 		}
 	}
@@ -390,7 +398,8 @@ func TestEveryTypeIsBounded(t *testing.T) {
 
 // doubling defines t(r, n), in which the value r is built from the previous one.
 func doubling(next string) string {
-	return "WITH RECURSIVE t(r, n) AS (SELECT ROW('\"'::text), 0 UNION ALL SELECT " + next + ", n + 1 FROM t WHERE n < 100000) "
+	return "WITH RECURSIVE t(r, n) AS (SELECT ROW('\"'::text), 0 UNION ALL SELECT " + next +
+		", n + 1 FROM t WHERE n < 100000) "
 }
 
 // Each of these statements needs far more time or memory than its text suggests.
@@ -419,7 +428,8 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 		"SELECT power(('1.' || repeat('7', 16000))::numeric, 0.001)",
 		"SELECT format(repeat('%1$s', 50000), repeat('x', 100000))",
 		"SELECT concat_ws(repeat('x', 500000), VARIADIC array_fill(1, ARRAY[5000]))",
-		"SELECT (" + wide + ") IN (SELECT " + wide + " FROM repeat('x', 200000) x, generate_series(1, 20)) FROM repeat('x', 9) x",
+		"SELECT (" + wide + ") IN (SELECT " + wide +
+			" FROM repeat('x', 200000) x, generate_series(1, 20)) FROM repeat('x', 9) x",
 		doubling("ROW(r)") + "SELECT r::text FROM t WHERE n = 60",
 		doubling("ROW(ARRAY[r])") + "SELECT to_json(r::text) FROM t WHERE n = 60",
 		doubling("ROW(r, r)") + "SELECT r = r FROM t WHERE n = 60",
@@ -445,7 +455,12 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 			return err
 		})
 
-		stopped := []sqlstate.Code{sqlstate.QueryCanceled, sqlstate.OutOfMemory, sqlstate.StatementTooComplex, sqlstate.InvalidRegularExpression}
+		stopped := []sqlstate.Code{
+			sqlstate.QueryCanceled,
+			sqlstate.OutOfMemory,
+			sqlstate.StatementTooComplex,
+			sqlstate.InvalidRegularExpression,
+		}
 		if !slices.Contains(stopped, sqlstate.CodeOf(err)) {
 			t.Errorf("%.200s: got %v, want one of %v", sql, err, stopped)
 		}

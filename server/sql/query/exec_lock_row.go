@@ -92,7 +92,8 @@ func (r *heapRelation) lock(s Session, row engine.Row, l rowLock) (bool, error) 
 		e.Where = "while " + l.doing + " tuple " + placeOf(row.Number).Text() + " in relation \"" + r.t.Name + "\""
 		return false, &e
 	case !got && l.wait == noWait:
-		return false, sqlstate.Errorf(sqlstate.LockNotAvailable, "could not obtain lock on row in relation \"%s\"", r.t.Name)
+		return false, sqlstate.Errorf(sqlstate.LockNotAvailable,
+			"could not obtain lock on row in relation \"%s\"", r.t.Name)
 	}
 
 	return got, nil

@@ -65,7 +65,9 @@ func holdElement(share *budget.Share, v value) error {
 }
 
 // stacked calls a function that copies arrays into one with more dimensions, if there is room for the result.
-func (r *execution) stacked(stack func(pgtypes.OID, []value) (value, error), elem pgtypes.OID, parts []value) (value, error) {
+func (r *execution) stacked(
+	stack func(pgtypes.OID, []value) (value, error), elem pgtypes.OID, parts []value,
+) (value, error) {
 	if err := r.memory.Room(int64(function.StackedSize(parts))); err != nil {
 		return value{}, err
 	}

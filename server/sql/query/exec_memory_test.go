@@ -167,8 +167,10 @@ func TestPackedRows(t *testing.T) {
 	long := fmt.Sprintf("%5000d", 1)
 	for i := range 20_000 {
 		row := []value{
-			pgtypes.NewInt(int64(i) - 5), pgtypes.NewText(fmt.Sprint("name", i)), pgtypes.NewReg(pgtypes.OID(i+1<<31), "reg"),
-			{}, pgtypes.NewText(""), array, pgtypes.NewBool(i%2 == 0), pgtypes.NewFloat(float64(i) / 3), pgtypes.NewText("same"),
+			pgtypes.NewInt(int64(i) - 5), pgtypes.NewText(fmt.Sprint("name", i)),
+			pgtypes.NewReg(pgtypes.OID(i+1<<31), "reg"),
+			{}, pgtypes.NewText(""), array, pgtypes.NewBool(i%2 == 0),
+			pgtypes.NewFloat(float64(i) / 3), pgtypes.NewText("same"),
 		}
 		switch i % 5 {
 		case 1:

@@ -57,7 +57,8 @@ func (a *analyzer) checkIsolated(fn *builtin.Function) error {
 	if fn.Volatility != 'v' || a.s == nil || a.s.Running().Mode != Isolated {
 		return nil
 	}
-	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "cannot call volatile function %s within security-restricted operation", fn.Name)
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
+		"cannot call volatile function %s within security-restricted operation", fn.Name)
 }
 
 // Isolated implements function.Session.

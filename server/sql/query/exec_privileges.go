@@ -83,7 +83,8 @@ func mayUseViews(s function.Session, reads []readRelation) error {
 			if !strings.Contains(strings.ToLower(kinds), "view") {
 				return nil
 			}
-			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "access to non-system view \"%s\" is restricted", t.Name)
+			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+				"access to non-system view \"%s\" is restricted", t.Name)
 		}
 	}
 
@@ -113,7 +114,9 @@ const pgSubscription engine.OID = 6100
 // the statement uses none, as count(*) does, the privilege on any column is sufficient.
 func mayReadColumns(s function.Session, r readRelation) bool {
 	if r.relation == pgSubscription && r.use == nil && r.source.unusedSystem {
-		return !slices.ContainsFunc(r.source.used, func(c int) bool { return r.source.rel.Columns()[c].Name == "subconninfo" })
+		return !slices.ContainsFunc(r.source.used, func(c int) bool {
+			return r.source.rel.Columns()[c].Name == "subconninfo"
+		})
 	}
 
 	t, ok := s.Database().TableByOID(r.relation)
@@ -140,7 +143,8 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 		return false
 	}
 
-	return len(use.columns) > 0 || slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && may(&c) })
+	return len(use.columns) > 0 ||
+		slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && may(&c) })
 }
 
 // readable reports whether an error message may show the values of a key, which could come from columns that a view
@@ -176,11 +180,13 @@ func mayChange(s function.Session, changes []rowAccess) error {
 		}
 
 		may := func(column engine.Column) bool {
-			return !column.Dropped && column.ACL != nil && access.Has(cmp.Or(c.as, user), acl.Column, t.Owner, column.ACL, c.privilege) != 0
+			return !column.Dropped && column.ACL != nil &&
+				access.Has(cmp.Or(c.as, user), acl.Column, t.Owner, column.ACL, c.privilege) != 0
 		}
 
 		lacks := func(n int16) bool { return t.ColumnAt(n) == nil || !may(*t.ColumnAt(n)) }
-		if (len(c.columns) == 0 && !(c.anyColumn && slices.ContainsFunc(t.Columns, may))) || slices.ContainsFunc(c.columns, lacks) {
+		if (len(c.columns) == 0 && !(c.anyColumn && slices.ContainsFunc(t.Columns, may))) ||
+			slices.ContainsFunc(c.columns, lacks) {
 			return refused
 		}
 	}
@@ -195,7 +201,8 @@ func mayExecute(s function.Session, functions []uint32) error {
 			if err := mayCall(s, fn); err != nil {
 				return err
 			}
-		} else if f, ok := builtin.FunctionByOID(oid); ok && !function.HasPrivilege(s, acl.Function, engine.OID(oid), acl.Execute) {
+		} else if f, ok := builtin.FunctionByOID(oid); ok &&
+			!function.HasPrivilege(s, acl.Function, engine.OID(oid), acl.Execute) {
 			return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for function %s", f.Name)
 		}
 	}

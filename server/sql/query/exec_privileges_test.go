@@ -30,14 +30,23 @@ func TestRestrictedCatalogs(t *testing.T) {
 		return err
 	}
 
-	for _, sql := range []string{"SELECT rolpassword FROM pg_authid", "SELECT 1 FROM pg_shadow",
-		"SELECT (SELECT count(*) FROM pg_authid) FROM pg_class", "WITH a AS (SELECT * FROM pg_authid) SELECT * FROM a"} {
+	for _, sql := range []string{
+		"SELECT rolpassword FROM pg_authid",
+		"SELECT 1 FROM pg_shadow",
+		"SELECT (SELECT count(*) FROM pg_authid) FROM pg_class",
+		"WITH a AS (SELECT * FROM pg_authid) SELECT * FROM a",
+	} {
 		if err := open(sql); sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}
 
-	for _, sql := range []string{"SELECT rolname FROM pg_roles", "SELECT * FROM pg_class", "SELECT * FROM pg_user", "SELECT * FROM information_schema.sequences"} {
+	for _, sql := range []string{
+		"SELECT rolname FROM pg_roles",
+		"SELECT * FROM pg_class",
+		"SELECT * FROM pg_user",
+		"SELECT * FROM information_schema.sequences",
+	} {
 		if err := open(sql); err != nil {
 			t.Errorf("%s: %v", sql, err)
 		}

@@ -37,7 +37,14 @@ type scale struct {
 // testScale returns the quick sizes, or realistic ones if SEQD_SCALE is above 1.
 func testScale(t *testing.T) scale {
 	if factor, _ := testskip.Scale(t); factor > 1 {
-		return scale{argument: 16 << 20, unmetered: meter.MaxUnmetered, digits: 131000, memory: 32 << 20, pauses: 1200, samples: 3}
+		return scale{
+			argument:  16 << 20,
+			unmetered: meter.MaxUnmetered,
+			digits:    131000,
+			memory:    32 << 20,
+			pauses:    1200,
+			samples:   3,
+		}
 	}
 	return scale{argument: 320 << 10, unmetered: 12 << 10, digits: 3000, memory: 1 << 20, pauses: 64, samples: 4}
 }
@@ -193,7 +200,10 @@ type shapes struct {
 func newShapes(size, digits int) *shapes {
 	s := &shapes{size: size, byType: map[pgtypes.OID][]shape{}}
 	fill := func(before, unit, after string) shape {
-		return shape{before + unit + "…" + after, pgtypes.NewText(before + strings.Repeat(unit, size/len(unit)) + after)}
+		return shape{
+			before + unit + "…" + after,
+			pgtypes.NewText(before + strings.Repeat(unit, size/len(unit)) + after),
+		}
 	}
 
 	parse := func(typ pgtypes.OID, texts ...string) (list []shape) {
@@ -207,15 +217,22 @@ func newShapes(size, digits int) *shapes {
 		return list
 	}
 
-	texts := []shape{fill("", "x", ""), fill("", " ", ""), fill("", `é\&'",`, ""), fill("", "%1$s", ""), fill("", "9", ""), fill("", "ab ", "")}
-	s.byType[pgtypes.Text] = append(texts, parse(pgtypes.Text, "x", "", "g", ".", "hex", "base64", "UTF8", "SJIS", "md5")...)
-	for _, typ := range []pgtypes.OID{pgtypes.Varchar, pgtypes.BPChar, pgtypes.Bytea, pgtypes.Citext, pgtypes.CitextUnicode} {
+	texts := []shape{fill("", "x", ""), fill("", " ", ""), fill("", `é\&'",`, ""),
+		fill("", "%1$s", ""), fill("", "9", ""), fill("", "ab ", "")}
+	s.byType[pgtypes.Text] = append(texts,
+		parse(pgtypes.Text, "x", "", "g", ".", "hex", "base64", "UTF8", "SJIS", "md5")...)
+	for _, typ := range []pgtypes.OID{
+		pgtypes.Varchar, pgtypes.BPChar, pgtypes.Bytea, pgtypes.Citext, pgtypes.CitextUnicode,
+	} {
 		s.byType[typ] = s.byType[pgtypes.Text]
 	}
 
 	depth := min(4000, size/2)
-	s.byType[pgtypes.JSONB] = append([]shape{fill("[", "1, ", "1]"), fill(`"`, `a\n`, `"`), fill("[", `{"a": [1.5, "x"]}, `, "{}]")},
-		parse(pgtypes.JSONB, strings.Repeat("[", depth)+strings.Repeat("]", depth), `{"x": 1}`, manyKeys(size))...)
+	s.byType[pgtypes.JSONB] = append([]shape{
+		fill("[", "1, ", "1]"),
+		fill(`"`, `a\n`, `"`),
+		fill("[", `{"a": [1.5, "x"]}, `, "{}]"),
+	}, parse(pgtypes.JSONB, strings.Repeat("[", depth)+strings.Repeat("]", depth), `{"x": 1}`, manyKeys(size))...)
 	s.byType[pgtypes.JSON] = s.byType[pgtypes.JSONB]
 	s.byType[pgtypes.Bit] = append([]shape{fill("", "0", "1")}, parse(pgtypes.Bit, "1")...)
 	s.byType[pgtypes.Varbit] = s.byType[pgtypes.Bit]
@@ -224,12 +241,15 @@ func newShapes(size, digits int) *shapes {
 		return new(big.Int).Exp(big.NewInt(base), big.NewInt(int64(digits)), nil).String()
 	}
 
-	s.byType[pgtypes.Numeric] = parse(pgtypes.Numeric, power(9), power(7), "1."+strings.Repeat("123", digits/25), "0.5", "5000")
+	s.byType[pgtypes.Numeric] = parse(pgtypes.Numeric, power(9), power(7),
+		"1."+strings.Repeat("123", digits/25), "0.5", "5000")
 	s.byType[pgtypes.Int4] = parse(pgtypes.Int4, "80000000", "1", "-1", "30000", "2147483647")
 	s.byType[pgtypes.Int8], s.byType[pgtypes.Bool] = s.byType[pgtypes.Int4], parse(pgtypes.Bool, "t", "f")
 	s.byType[pgtypes.Name] = parse(pgtypes.Name, "UTF8", "SJIS", "x")
-	s.byType[pgtypes.Interval], s.byType[pgtypes.Timetz] = parse(pgtypes.Interval, "1 day"), parse(pgtypes.Timetz, "12:00+01")
-	s.byType[pgtypes.Inet], s.byType[pgtypes.UUID] = parse(pgtypes.Inet, "::1"), parse(pgtypes.UUID, strings.Repeat("0", 32))
+	s.byType[pgtypes.Interval], s.byType[pgtypes.Timetz] = parse(pgtypes.Interval, "1 day"),
+		parse(pgtypes.Timetz, "12:00+01")
+	s.byType[pgtypes.Inet], s.byType[pgtypes.UUID] = parse(pgtypes.Inet, "::1"),
+		parse(pgtypes.UUID, strings.Repeat("0", 32))
 	s.byType[pgtypes.Cidr] = s.byType[pgtypes.Inet]
 
 	row := shape{"row", pgtypes.NewText(`"`)}

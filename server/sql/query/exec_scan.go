@@ -321,7 +321,8 @@ func checkFromFunction(e expr) error {
 
 	for _, x := range slices.Backward(list) {
 		if inner := lastSet(x); inner != nil {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "set-returning functions must appear at top level of FROM").At(int(inner.pos()))
+			return sqlstate.New(sqlstate.FeatureNotSupported,
+				"set-returning functions must appear at top level of FROM").At(int(inner.pos()))
 		}
 	}
 

@@ -58,7 +58,8 @@ func correlations(src source, conds []expr) (keys []joinKey) {
 		for i, wanted := range eq.args {
 			_, probe := wanted.(*probeExpr)
 			column, ok := bareColumn(eq.args[1-i])
-			if ok && !probe && !isConst(wanted) && innermost([]expr{wanted}) > 0 && slotsOf(column).meets(ownSlots(src)) {
+			if ok && !probe && !isConst(wanted) && innermost([]expr{wanted}) > 0 &&
+				slotsOf(column).meets(ownSlots(src)) {
 				keys = append(keys, joinKey{left: wanted, right: column, typ: equalityType(eq)})
 			}
 		}
@@ -110,7 +111,11 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 		key = f.appendHashKey(key, k.typ, v)
 	}
 
-	return &filterIterator{tableIterator: &savedRows{f: f, slots: h.slots, rows: h.byKey[string(key)]}, f: f, conds: src.conds}, nil
+	return &filterIterator{
+		tableIterator: &savedRows{f: f, slots: h.slots, rows: h.byKey[string(key)]},
+		f:             f,
+		conds:         src.conds,
+	}, nil
 }
 
 // search starts a scan or an index lookup that adds its wasted work to h.

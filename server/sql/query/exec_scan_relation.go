@@ -47,7 +47,8 @@ type relationIterator struct {
 
 func (src *relationSource) open(f *frame) (tableIterator, error) {
 	switch {
-	case src.key != nil && f.joins.suspends(src.key.cond), src.index != nil && slices.ContainsFunc(src.filter, f.joins.suspends):
+	case src.key != nil && f.joins.suspends(src.key.cond),
+		src.index != nil && slices.ContainsFunc(src.filter, f.joins.suspends):
 		return src.withoutKey(src.filter).open(f)
 	case src.index != nil:
 		return src.index.open(src, f)

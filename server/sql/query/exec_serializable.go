@@ -98,7 +98,8 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 		return failed
 	}
 
-	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").
+	return sqlstate.New(sqlstate.SerializationFailure,
+		"could not serialize access due to read/write dependencies among transactions").
 		WithDetail("Reason code: Canceled on identification as a pivot, during commit attempt.").
 		WithHint("The transaction might succeed if retried.")
 }

@@ -24,7 +24,18 @@ func (q *query) openSetOp(f *frame) (tableIterator, error) {
 		return nil, err
 	}
 	if q.recursive != nil {
-		return &recursiveRows{setOpRows: setOpRows{q: q, f: f, cols: q.ownCols(), left: left, right: emptyRows{}, counts: map[string]int{}, share: f.memory.Share()}, rounds: f.memory.Share()}, nil
+		return &recursiveRows{
+			setOpRows: setOpRows{
+				q:      q,
+				f:      f,
+				cols:   q.ownCols(),
+				left:   left,
+				right:  emptyRows{},
+				counts: map[string]int{},
+				share:  f.memory.Share(),
+			},
+			rounds: f.memory.Share(),
+		}, nil
 	}
 
 	right, err := q.right.open(f.execution, f, nil)

@@ -84,7 +84,14 @@ func (u *userCall) invoke(f *frame, st *callState, args []value, emit func(value
 		return value{}, err
 	}
 
-	return st.run(f, &spi.Call{Function: st.fn, Args: args, Params: u.params, Result: u.result, Emit: emit, IndexKey: u.index})
+	return st.run(f, &spi.Call{
+		Function: st.fn,
+		Args:     args,
+		Params:   u.params,
+		Result:   u.result,
+		Emit:     emit,
+		IndexKey: u.index,
+	})
 }
 
 // conform gives a row the fields of its type. A whole row can have other names, through column aliases.

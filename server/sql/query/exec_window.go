@@ -99,7 +99,12 @@ func (it *windowRows) fill() error {
 			return err
 		}
 
-		it.rows = append(it.rows, &windowRow{slots: slots, aggs: it.f.aggs, groups: it.f.groups, out: make([]value, len(it.q.windows))})
+		it.rows = append(it.rows, &windowRow{
+			slots:  slots,
+			aggs:   it.f.aggs,
+			groups: it.f.groups,
+			out:    make([]value, len(it.q.windows)),
+		})
 		if err := it.f.tick(); err != nil {
 			return err
 		}
@@ -407,7 +412,9 @@ func (p *windowPartition) edge(i int, b *windowBound, offset value, past bool) (
 // rangeEdge is edge for an offset that is a distance between values.
 func (p *windowPartition) rangeEdge(i int, b *windowBound, offset value, past bool) (at int, err error) {
 	key := &p.call.spec.order[0]
-	args := []value{{}, p.rows[i].order[0], offset, pgtypes.NewBool(key.desc == b.following), pgtypes.NewBool(key.desc != past)}
+	args := []value{
+		{}, p.rows[i].order[0], offset, pgtypes.NewBool(key.desc == b.following), pgtypes.NewBool(key.desc != past),
+	}
 	at = sort.Search(len(p.rows), func(k int) bool {
 		args[0] = p.rows[k].order[0]
 		if args[0].IsNull() || err != nil {

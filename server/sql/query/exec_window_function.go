@@ -8,8 +8,12 @@ import (
 // windowFunctions maps pg_proc.prosrc to the function that computes the result for one row of a partition.
 var windowFunctions = map[string]func(p *windowPartition, i int) (value, error){
 	"window_row_number": func(_ *windowPartition, i int) (value, error) { return pgtypes.NewInt(int64(i) + 1), nil },
-	"window_rank":       func(p *windowPartition, i int) (value, error) { return pgtypes.NewInt(int64(p.peerFrom[i]) + 1), nil },
-	"window_dense_rank": func(p *windowPartition, i int) (value, error) { return pgtypes.NewInt(int64(p.group[i]) + 1), nil },
+	"window_rank": func(p *windowPartition, i int) (value, error) {
+		return pgtypes.NewInt(int64(p.peerFrom[i]) + 1), nil
+	},
+	"window_dense_rank": func(p *windowPartition, i int) (value, error) {
+		return pgtypes.NewInt(int64(p.group[i]) + 1), nil
+	},
 	"window_percent_rank": func(p *windowPartition, i int) (value, error) {
 		if len(p.rows) < 2 {
 			return pgtypes.NewFloat(0), nil
@@ -38,7 +42,8 @@ var windowFunctions = map[string]func(p *windowPartition, i int) (value, error){
 			return value{}, err
 		}
 		if n.Int() < 1 {
-			return value{}, sqlstate.New(sqlstate.InvalidArgumentForNthValue, "argument of nth_value must be greater than zero")
+			return value{}, sqlstate.New(sqlstate.InvalidArgumentForNthValue,
+				"argument of nth_value must be greater than zero")
 		}
 		return p.inFrame(i, func(int) int { return int(n.Int()) - 1 })
 	},

@@ -133,7 +133,8 @@ func (f *fakeSession) CurrVal(oid engine.OID) (int64, error) {
 
 	v, ok := f.cur[oid]
 	if !ok {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, `currval of sequence "%s" is not yet defined in this session`, seq.Name)
+		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			`currval of sequence "%s" is not yet defined in this session`, seq.Name)
 	}
 
 	return v, nil

@@ -14,7 +14,14 @@ func TestHasExtendedValues(t *testing.T) {
 		typ    engine.OID
 		values string
 		want   bool
-	}{{money, "", false}, {money, "\x021", true}, {char, "\x02a", false}, {char, "\x02\xe9", true}, {xml, "\x02a", false}, {money, withKey, false}} {
+	}{
+		{money, "", false},
+		{money, "\x021", true},
+		{char, "\x02a", false},
+		{char, "\x02\xe9", true},
+		{xml, "\x02a", false},
+		{money, withKey, false},
+	} {
 		table := &engine.Table{
 			OID:         16386,
 			Schema:      engine.PublicNamespace,
@@ -26,7 +33,11 @@ func TestHasExtendedValues(t *testing.T) {
 		store := engine.NewStore()
 		for i, commit := range []*engine.Commit{
 			{Writes: []engine.Write{&engine.Put{Object: table}}},
-			{Rows: []engine.ChangeRows{{Table: table.OID, Touch: true, Put: []engine.Row{{Number: 1, Values: c.values}}}}},
+			{Rows: []engine.ChangeRows{{
+				Table: table.OID,
+				Touch: true,
+				Put:   []engine.Row{{Number: 1, Values: c.values}},
+			}}},
 		} {
 			commit.Database = engine.PostgresDatabase
 			if err := store.Apply(uint64(i+1), commit).Err; err != nil {

@@ -28,7 +28,8 @@ func (p *Plan) KeyedCall() (call KeyedCall, ok bool) {
 	}
 
 	c, ok := q.targets[0].(*callExpr)
-	if !ok || (c.Fn.Source != engine.KeysExtension+".nextval" && c.Fn.Source != engine.KeysExtension+".nextval_request") {
+	if !ok || (c.Fn.Source != engine.KeysExtension+".nextval" &&
+		c.Fn.Source != engine.KeysExtension+".nextval_request") {
 		return call, false
 	}
 

@@ -43,7 +43,8 @@ func localeUse(e expr, f *frame) (use LocaleUse) {
 		case *arrayOpExpr:
 			use = max(use, e.call.localeUse())
 		case *rowCompareExpr:
-			if slices.ContainsFunc(e.less, func(less *callExpr) bool { return slices.ContainsFunc(less.args, holdsStrings) }) {
+			if slices.ContainsFunc(e.less,
+				func(less *callExpr) bool { return slices.ContainsFunc(less.args, holdsStrings) }) {
 				use = LocaleAny
 			}
 		case *minMaxExpr:
@@ -65,7 +66,8 @@ func (e *callExpr) localeUse() LocaleUse {
 		return LocaleUnused
 	case e.user != nil, e.orders():
 		return LocaleAny
-	case slices.Contains([]string{"~", "!~", "~*", "!~*", "~~*", "!~~*"}, e.op), strings.HasPrefix(e.Fn.Name, "regexp_"), e.Fn.Name == "substring":
+	case slices.Contains([]string{"~", "!~", "~*", "!~*", "~~*", "!~~*"}, e.op),
+		strings.HasPrefix(e.Fn.Name, "regexp_"), e.Fn.Name == "substring":
 		return LocaleClasses
 	case slices.Contains([]string{"lower", "upper", "initcap", "casefold"}, e.Fn.Name), e.Fn.Extension == "citext":
 		return LocaleCase
@@ -112,7 +114,8 @@ func knownString(e expr, f *frame) (text string, ok bool) {
 
 // holdsStrings reports whether the value of an expression is a string, or can contain strings that a collation orders.
 func holdsStrings(e expr) bool {
-	return isCollatedString(e.typ()) || isCollatedString(pgtypes.ElemOf(e.typ())) || e.typ() == pgtypes.JSONB || e.typ() == pgtypes.JSON
+	return isCollatedString(e.typ()) || isCollatedString(pgtypes.ElemOf(e.typ())) ||
+		e.typ() == pgtypes.JSONB || e.typ() == pgtypes.JSON
 }
 
 // LocaleEffect says how the locale can change the result of an expression for one row.
@@ -129,7 +132,8 @@ const (
 func (f *frame) localeEffect(e expr) LocaleEffect {
 	use := localeUse(e, f)
 	nonASCII := func(e expr) bool {
-		if !holdsStrings(e) || (use != LocaleAny && !isCollatedString(e.typ())) || anyExpr(e, isUserCall) || isVolatile(e) {
+		if !holdsStrings(e) || (use != LocaleAny && !isCollatedString(e.typ())) ||
+			anyExpr(e, isUserCall) || isVolatile(e) {
 			return false
 		}
 
@@ -153,5 +157,7 @@ func (f *frame) localeEffect(e expr) LocaleEffect {
 }
 
 func isCollatedString(typ pgtypes.OID) bool {
-	return slices.Contains([]pgtypes.OID{pgtypes.Text, pgtypes.Varchar, pgtypes.BPChar, pgtypes.Citext, pgtypes.CitextUnicode}, typ)
+	return slices.Contains([]pgtypes.OID{
+		pgtypes.Text, pgtypes.Varchar, pgtypes.BPChar, pgtypes.Citext, pgtypes.CitextUnicode,
+	}, typ)
 }

@@ -239,7 +239,8 @@ func (p *Plan) Size() int64 { return p.size }
 func (a *analyzer) checkParams() error {
 	for i, t := range a.params.types {
 		if t == pgtypes.Unknown || t == 0 {
-			return sqlstate.Errorf(sqlstate.IndeterminateDatatype, "could not determine data type of parameter $%d", i+1)
+			return sqlstate.Errorf(sqlstate.IndeterminateDatatype,
+				"could not determine data type of parameter $%d", i+1)
 		}
 	}
 	return nil
@@ -268,7 +269,8 @@ func nextvalsOf(q *query) (calls []Nextval) {
 // plain reports whether the query maps each row of FROM to one result row, with no other clauses.
 func (q *query) plain() bool {
 	return q.where == nil && q.group == nil && q.sort == nil && q.limit == nil && q.offset == nil && len(q.ctes) == 0 &&
-		q.srfs == nil && q.windows == nil && q.op == parser.SetOpNone && !q.distinct && q.convert == nil && q.values == nil
+		q.srfs == nil && q.windows == nil && q.op == parser.SetOpNone && !q.distinct &&
+		q.convert == nil && q.values == nil
 }
 
 func nextvalOf(e expr) (Nextval, bool) {
@@ -293,7 +295,8 @@ func (p *Plan) Open(s Session, args []pgtypes.Value) (Rows, error) {
 		return nil, sqlstate.CopyAt(p.err, 0)
 	}
 	if len(args) < len(p.Params) {
-		return nil, sqlstate.Errorf(sqlstate.InternalError, "%d parameters were supplied, but the statement requires %d", len(args), len(p.Params))
+		return nil, sqlstate.Errorf(sqlstate.InternalError,
+			"%d parameters were supplied, but the statement requires %d", len(args), len(p.Params))
 	}
 
 	args = p.arguments(s, args)
@@ -461,7 +464,8 @@ func EvalConst(x parser.Expr, s Session, want pgtypes.OID) (pgtypes.Value, error
 		}
 
 		if r == nil {
-			return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "parameter of type %s cannot be coerced to the expected type %s",
+			return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+				"parameter of type %s cannot be coerced to the expected type %s",
 				pgtypes.Format(e.typ()), pgtypes.Format(want)).
 				WithHint("You will need to rewrite or cast the expression.").At(int(e.pos()))
 		}

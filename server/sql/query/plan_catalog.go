@@ -152,7 +152,8 @@ func lookUpSubqueryResult(planned source) source {
 		column, indexed := src.indexedColumn(let.arg)
 		if ok && indexed && in.listsOIDs() {
 			list := *in
-			list.kind, list.t, list.compare, list.cells = parser.SubLinkArray, pgtypes.ArrayOf(in.q.cols[0].Type), nil, nil
+			list.kind, list.t, list.compare, list.cells = parser.SubLinkArray,
+				pgtypes.ArrayOf(in.q.cols[0].Type), nil, nil
 			src.key = &lookupKey{column: column, e: &list, any: true, cond: c}
 			src.filter = slices.Delete(src.filter, i, i+1)
 			break

@@ -220,7 +220,13 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 		}
 
 		if s.in == nil {
-			own := &execution{Session: r.Session, args: r.args, cells: make([]value, len(r.cells)), memory: r.memory, timeSlice: r.timeSlice}
+			own := &execution{
+				Session:   r.Session,
+				args:      r.args,
+				cells:     make([]value, len(r.cells)),
+				memory:    r.memory,
+				timeSlice: r.timeSlice,
+			}
 			s.f = frame{execution: own, row: make([]value, q.slots)}
 			if s.in, err = q.openFrom(&s.f); err != nil {
 				s.in = nil

@@ -260,7 +260,11 @@ func explainBase(q *query) *PlanNode {
 	case q.op != parser.SetOpNone:
 		n := &PlanNode{Type: "Append", Text: "Append"}
 		if q.op != parser.SetOpUnion {
-			n = &PlanNode{Type: "SetOp", Text: "HashSetOp " + setOpName(q.op), Strategy: [][2]string{{"Strategy", "Hashed"}}}
+			n = &PlanNode{
+				Type:     "SetOp",
+				Text:     "HashSetOp " + setOpName(q.op),
+				Strategy: [][2]string{{"Strategy", "Hashed"}},
+			}
 		}
 		l, r := explainQuery(q.left), explainQuery(q.right)
 		l.Relationship = "Member"

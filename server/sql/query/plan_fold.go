@@ -164,7 +164,13 @@ func (f *constFolder) replace(e *expr) {
 		r.cells = make([]value, f.a.cells)
 	}
 
-	*r = execution{Session: f.a.s, cells: r.cells, stack: r.stack[:0], memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
+	*r = execution{
+		Session:   f.a.s,
+		cells:     r.cells,
+		stack:     r.stack[:0],
+		memory:    foldMemory.Open(),
+		timeSlice: f.a.s.TimeSlice(),
+	}
 	defer r.memory.Close()
 
 	var v value

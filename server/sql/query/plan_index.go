@@ -51,7 +51,8 @@ func (sc *indexScan) complete() bool { return len(sc.equal) == len(sc.key.exprs)
 
 // unique reports whether the scan finds at most one row for each value.
 func (sc *indexScan) unique() bool {
-	return sc.key.index.Unique && sc.complete() && !slices.ContainsFunc(sc.equal, func(t *indexTerm) bool { return t.op == opIsNull })
+	return sc.key.index.Unique && sc.complete() &&
+		!slices.ContainsFunc(sc.equal, func(t *indexTerm) bool { return t.op == opIsNull })
 }
 
 // uses reports whether the search guarantees a condition.
@@ -140,7 +141,8 @@ func (c *indexChooser) scan(k *indexKey, order []sortKey) *indexScan {
 			return nil
 		}
 		sc.score = scorePartial
-		if slices.ContainsFunc(termsOf(nil, c.own, conjuncts(predicate)...), func(t *indexTerm) bool { return t.op == "=" }) {
+		if slices.ContainsFunc(termsOf(nil, c.own, conjuncts(predicate)...),
+			func(t *indexTerm) bool { return t.op == "=" }) {
 			sc.score += scoreEqual
 		}
 	}
@@ -256,7 +258,8 @@ func (c *indexChooser) union() (scans []*indexScan) {
 				break
 			}
 			// The row must satisfy the rest of this arm, and the conditions other than the OR.
-			sc.filter = slices.Concat(sc.filter, slices.DeleteFunc(slices.Clone(c.conds), func(e expr) bool { return e == cond }))
+			sc.filter = slices.Concat(sc.filter,
+				slices.DeleteFunc(slices.Clone(c.conds), func(e expr) bool { return e == cond }))
 			scans = append(scans, sc)
 		}
 

@@ -53,7 +53,8 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 	}
 
 	sc, conds := p.probe(j, j.right, j.left)
-	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && len(j.keys) == 0 && p.sizeOf(j.left) > heapOrderRows {
+	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && len(j.keys) == 0 &&
+		p.sizeOf(j.left) > heapOrderRows {
 		sc, conds = p.probe(j, j.left, j.right)
 		if sc != nil {
 			j.left, j.right = j.right, j.left
@@ -105,7 +106,8 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 	sc := c.best(nil, nil)
 
 	// Ranges can overlap. A correlated subquery in the filter would then run many times for the same row.
-	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || (slices.ContainsFunc(sc.bounds, joins) && !slices.ContainsFunc(src.filter, runsSubquery))) {
+	if sc != nil && (slices.ContainsFunc(sc.equal, joins) ||
+		(slices.ContainsFunc(sc.bounds, joins) && !slices.ContainsFunc(src.filter, runsSubquery))) {
 		return sc, conds
 	}
 	if sc != nil && sc.unique() {

@@ -26,7 +26,8 @@ func (q *query) limitedOrder() []sortKey {
 // has the form of a queue, which is sorted by one NOT NULL integer or timestamp column.
 func (c *indexChooser) usefulOrder(q *query) []sortKey {
 	order := q.limitedOrder()
-	if len(order) == 0 || (q.where == nil && !slices.ContainsFunc(order, func(k sortKey) bool { return isVolatile(k.e) })) {
+	if len(order) == 0 ||
+		(q.where == nil && !slices.ContainsFunc(order, func(k sortKey) bool { return isVolatile(k.e) })) {
 		return order
 	}
 
@@ -36,7 +37,8 @@ func (c *indexChooser) usefulOrder(q *query) []sortKey {
 	}
 
 	column := c.rel.columns[e.slot-c.src.slot]
-	if c.rel.t.ColumnAt(column.Attnum).NotNull && (isInteger(column.Type) || column.Type == pgtypes.Timestamp || column.Type == pgtypes.Timestamptz) {
+	if c.rel.t.ColumnAt(column.Attnum).NotNull &&
+		(isInteger(column.Type) || column.Type == pgtypes.Timestamp || column.Type == pgtypes.Timestamptz) {
 		return order
 	}
 
@@ -49,7 +51,8 @@ func (c *indexChooser) addOrder(sc *indexScan, order []sortKey) {
 	column := 0
 	directed := false
 	for n, key := range order {
-		if slices.ContainsFunc(sc.equal, func(t *indexTerm) bool { return !t.list && equivalent(t.key, bareKey(key.e)) }) {
+		if slices.ContainsFunc(sc.equal,
+			func(t *indexTerm) bool { return !t.list && equivalent(t.key, bareKey(key.e)) }) {
 			sc.sorted = n + 1 // All rows have the same value.
 			continue
 		}
@@ -86,7 +89,9 @@ func (c *indexChooser) mayBeNull(sc *indexScan, i int) bool {
 	if column := c.rel.t.ColumnAt(sc.key.index.Columns[i].Number); column != nil && column.NotNull {
 		return false
 	}
-	return !slices.ContainsFunc(c.terms, func(t *indexTerm) bool { return t.op != opIsNull && c.src.isColumn(sc.key, i, t.key) })
+	return !slices.ContainsFunc(c.terms, func(t *indexTerm) bool {
+		return t.op != opIsNull && c.src.isColumn(sc.key, i, t.key)
+	})
 }
 
 // useOrder lets the query take advantage of the order of the single scan. q may be nil.
@@ -109,7 +114,8 @@ func (c *indexChooser) extremes(q *query, rival *indexScan, accept func(*indexSc
 	}
 
 	for _, agg := range q.group.aggs {
-		if (agg.fn.Name != "min" && agg.fn.Name != "max") || agg.filter != nil || len(agg.orderBy) > 0 || isVolatile(agg.args[0]) {
+		if (agg.fn.Name != "min" && agg.fn.Name != "max") || agg.filter != nil ||
+			len(agg.orderBy) > 0 || isVolatile(agg.args[0]) {
 			return nil
 		}
 

@@ -163,7 +163,8 @@ func (f *termFinder) keep(t *indexTerm) bool {
 
 // term returns nil unless the operands have the form that indexTerm describes, and the key belongs to family.
 func (f *termFinder) term(key expr, op string, value expr, family pgtypes.OID) *indexTerm {
-	if family == 0 || keyFamily(key.typ()) != family || !slotsOf(key).meets(f.own) || (value != nil && slotsOf(value).meets(f.own)) {
+	if family == 0 || keyFamily(key.typ()) != family || !slotsOf(key).meets(f.own) ||
+		(value != nil && slotsOf(value).meets(f.own)) {
 		return nil
 	}
 
@@ -313,7 +314,8 @@ func (t *indexTerm) implies(wanted *indexTerm) bool {
 	order := func(v value) int { return pgtypes.Compare(keyFamily(t.key.typ()), have.v, v) }
 	switch {
 	case wanted.list:
-		return t.op == "=" && slices.ContainsFunc(limit.v.Array().Elems, func(v value) bool { return !v.IsNull() && order(v) == 0 })
+		return t.op == "=" &&
+			slices.ContainsFunc(limit.v.Array().Elems, func(v value) bool { return !v.IsNull() && order(v) == 0 })
 	case t.op != "=" && t.op[0] != wanted.op[0]:
 		return false
 	case order(limit.v) == 0:

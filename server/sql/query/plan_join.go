@@ -238,7 +238,11 @@ func (j *joinSource) probeConditions() []expr {
 	conds := make([]expr, len(j.keys))
 	for i, k := range j.keys {
 		c := copyCall(j.origin[i].(*callExpr))
-		c.args[slices.Index(c.args, k.left)] = &probeExpr{info: info{t: k.left.typ(), mod: k.left.typmod(), at: k.left.pos()}, arg: k.left, join: j}
+		c.args[slices.Index(c.args, k.left)] = &probeExpr{
+			info: info{t: k.left.typ(), mod: k.left.typmod(), at: k.left.pos()},
+			arg:  k.left,
+			join: j,
+		}
 		conds[i] = c
 	}
 
@@ -287,7 +291,9 @@ func isBareColumn(e expr) bool {
 // repeatable reports whether a source may be read more than once, because it calls no volatile function.
 func repeatable(src source) bool {
 	volatile := false
-	src.walk(func(e *expr) { volatile = volatile || isVolatile(*e) }, func(q *query) { volatile = volatile || q.volatile })
+	src.walk(func(e *expr) { volatile = volatile || isVolatile(*e) }, func(q *query) {
+		volatile = volatile || q.volatile
+	})
 	return !volatile
 }
 
@@ -342,7 +348,8 @@ func (p *planner) usesIndex(src source, c expr) bool {
 		if n.kind == parser.JoinFull || n.merged != nil {
 			return false
 		}
-		return (n.kind != parser.JoinRight && p.usesIndex(n.left, c)) || (n.kind != parser.JoinLeft && p.usesIndex(n.right, c))
+		return (n.kind != parser.JoinRight && p.usesIndex(n.left, c)) ||
+			(n.kind != parser.JoinLeft && p.usesIndex(n.right, c))
 	case *subquerySource:
 		if !slotsOf(c).meets(ownSlots(n)) {
 			return false

@@ -79,7 +79,9 @@ func (pool *joinPool) graph() *joinGraph {
 // estimateHashCosts spreads the cost of hash tables over the runs of a correlated subquery. A table that the subquery
 // searches without an index is hashed once (see hashedSource), and so is an item that does not depend on the outer row.
 func (g *joinGraph) estimateHashCosts() {
-	repeats := slices.ContainsFunc(g.items, func(it *joinItem) bool { return it.correlated && !it.byKey && isTable(it.src) })
+	repeats := slices.ContainsFunc(g.items, func(it *joinItem) bool {
+		return it.correlated && !it.byKey && isTable(it.src)
+	})
 	for _, it := range g.items {
 		if it.searched && isTable(it.src) {
 			it.scanCost = min(it.scanCost, it.rows+it.size/assumedRuns)
@@ -165,7 +167,10 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 		return
 	}
 
-	l := joinLink{others: slices.DeleteFunc(slices.Clone(reads), func(i int) bool { return i == item }), indexed: indexed}
+	l := joinLink{
+		others:  slices.DeleteFunc(slices.Clone(reads), func(i int) bool { return i == item }),
+		indexed: indexed,
+	}
 	if equality { // Assume that the smaller item has each key once.
 		l.distinct = min(it.size, g.items[l.others[0]].size)
 		t := eq.args[0].typ()
@@ -209,7 +214,9 @@ func (g *joinGraph) order() []int {
 	}
 
 	if len(starts) > maxStarts {
-		slices.SortStableFunc(starts, func(a, b int) int { return cmp.Compare(g.items[a].scanCost, g.items[b].scanCost) })
+		slices.SortStableFunc(starts, func(a, b int) int {
+			return cmp.Compare(g.items[a].scanCost, g.items[b].scanCost)
+		})
 		starts = starts[:max(1, min(maxStarts, 1000/len(g.items)))]
 		slices.Sort(starts)
 	}

@@ -42,10 +42,12 @@ func TestPlanningGrowth(t *testing.T) {
 			return "SELECT FROM (SELECT * FROM pg_am) x WHERE " + repeated(n, "oid <> %[1]d", " AND ")
 		},
 		"union arms": func(n int) string {
-			return "SELECT FROM pg_am a JOIN (" + repeated(n, "SELECT oid FROM pg_am", " UNION ALL ") + ") u USING (oid)"
+			return "SELECT FROM pg_am a JOIN (" + repeated(n, "SELECT oid FROM pg_am", " UNION ALL ") +
+				") u USING (oid)"
 		},
 		"group by items": func(n int) string {
-			return "SELECT " + repeated(n, "x + %[1]d", ",") + " FROM abs(1) x GROUP BY " + repeated(n, "x + %[1]d", ",")
+			return "SELECT " + repeated(n, "x + %[1]d", ",") +
+				" FROM abs(1) x GROUP BY " + repeated(n, "x + %[1]d", ",")
 		},
 		"rollup": func(n int) string {
 			return "SELECT FROM abs(1) x GROUP BY DISTINCT ROLLUP (" + repeated(n, "x + %[1]d", ",") + ")"
@@ -95,11 +97,13 @@ func TestAnalysisIsBounded(t *testing.T) {
 		{"SELECT " + repeated(5000, "*", ",") + " FROM pg_class", sqlstate.OutOfMemory},
 		{"SELECT ARRAY[" + repeated(5000, "c", ",") + "] FROM pg_class c", sqlstate.OutOfMemory},
 		{"SELECT FROM abs(1) x GROUP BY " + cube + ", " + cube, sqlstate.StatementTooComplex},
-		{"SELECT FROM abs(1) x GROUP BY GROUPING SETS (" + repeated(1000, cube, ",") + ")", sqlstate.StatementTooComplex},
+		{"SELECT FROM abs(1) x GROUP BY GROUPING SETS (" + repeated(1000, cube, ",") + ")",
+			sqlstate.StatementTooComplex},
 		{"SELECT FROM abs(1) x GROUP BY " + cube + ", " + repeated(1000, "x + %[1]d", ","), sqlstate.OutOfMemory},
 		{"SELECT FROM abs(1) x ORDER BY " + repeated(20000, "x + %[1]d", ","), sqlstate.TooManyColumns},
 		{"SELECT FROM " + repeated(maxFromItems+1, "abs(1) x%[1]d", ","), sqlstate.StatementTooComplex},
-		{nested(40, "SELECT (information_schema._pg_expandarray(ARRAY(SELECT x FROM (%s) s))).*", "SELECT 1 x"), sqlstate.OutOfMemory},
+		{nested(40, "SELECT (information_schema._pg_expandarray(ARRAY(SELECT x FROM (%s) s))).*", "SELECT 1 x"),
+			sqlstate.OutOfMemory},
 	} {
 		f := newFakeSession()
 		f.budget = budget.NewNode(8<<20, 8<<20, 1)

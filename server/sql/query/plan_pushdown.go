@@ -54,7 +54,8 @@ func (src *subquerySource) inner(c expr) expr {
 		n, ok := e.(*columnExpr)
 		return ok && n.level == 0 && n.slot == int(src.there)-1
 	}
-	if !src.q.takesConditions() || anyExpr(c, there) || nodeCount(c)*src.q.arms() > copiesMax || src.growth(c) > growthMax {
+	if !src.q.takesConditions() || anyExpr(c, there) || nodeCount(c)*src.q.arms() > copiesMax ||
+		src.growth(c) > growthMax {
 		return nil
 	}
 
@@ -133,7 +134,8 @@ func translate(c expr, targetOf func(column int) expr, column func(*columnExpr) 
 // takesConditions reports whether a condition on the query's result can be checked on its input rows instead.
 func (q *query) takesConditions() bool {
 	switch {
-	case q.limit != nil || q.offset != nil || (len(q.srfs) > 0 && (q.volatile || q.group != nil)) || len(q.windows) > 0 || len(q.on) > 0 || q.values != nil || q.recursive != nil:
+	case q.limit != nil || q.offset != nil || (len(q.srfs) > 0 && (q.volatile || q.group != nil)) ||
+		len(q.windows) > 0 || len(q.on) > 0 || q.values != nil || q.recursive != nil:
 		return false
 	case q.group != nil && (len(q.group.sets) != 1 || len(q.group.sets[0]) == 0):
 		return false // A result row can come from no input row, or from rows with different keys.

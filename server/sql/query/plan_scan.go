@@ -23,7 +23,9 @@ func (p *planner) query(q *query) {
 	defer p.setTableOrder(p.setTableOrder((p.tableOrder || q.volatile) && q.limit == nil))
 
 	if q.from != nil && q.op == parser.SetOpNone {
-		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool { return isVolatile(c) || !slotsOf(c).empty() })
+		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool {
+			return isVolatile(c) || !slotsOf(c).empty()
+		})
 		var rest []expr
 		p.analyzeJoinedIndexes(q.from)
 

@@ -190,7 +190,8 @@ func TestPlanIsReusable(t *testing.T) {
 				t.Fatal(row, err)
 			}
 			limit := []int64{1, 5}[i]
-			if row[0].Int() != x || row[2].Int() != x || (row[1].Text() == "a") != (x == 1) || row[3].Bool() != (x <= limit) {
+			if row[0].Int() != x || row[2].Int() != x || (row[1].Text() == "a") != (x == 1) ||
+				row[3].Bool() != (x <= limit) {
 				t.Errorf("execution %d, row %d: %v", i, x, row)
 			}
 		}
@@ -206,7 +207,8 @@ func TestDeepExpressions(t *testing.T) {
 		"SELECT " + strings.Repeat("NOT ", depth) + "true",
 		"SELECT " + strings.Repeat("CASE WHEN true THEN ", depth/2) + "1" + strings.Repeat(" END", depth/2),
 		"SELECT " + strings.Repeat("(", 40) + "1" + strings.Repeat("+1 BETWEEN SYMMETRIC 1 AND 2)::int", 40),
-		"SELECT x" + strings.Repeat("+x", depth) + " FROM generate_series(1, 2) x GROUP BY x" + strings.Repeat("+x", depth),
+		"SELECT x" + strings.Repeat("+x", depth) +
+			" FROM generate_series(1, 2) x GROUP BY x" + strings.Repeat("+x", depth),
 		"SELECT 1" + strings.Repeat(" UNION ALL SELECT 1", 500),
 	} {
 		if _, err := f.run(sql, 10); err != nil {
@@ -312,7 +314,8 @@ func FuzzRun(f *testing.F) {
 // an OID that identifies no object.
 func isSQLError(err error) bool {
 	e := sqlstate.From(err)
-	return e.Code != sqlstate.InternalError || strings.HasPrefix(e.Message, "could not open relation") || strings.HasPrefix(e.Message, "cache lookup failed")
+	return e.Code != sqlstate.InternalError || strings.HasPrefix(e.Message, "could not open relation") ||
+		strings.HasPrefix(e.Message, "cache lookup failed")
 }
 
 // TestExplain expects the costs that PostgreSQL 15 prints for simple queries.

@@ -149,8 +149,14 @@ func record(t *testing.T, file string, entries []recordedEntry) {
 	defer c.Close(ctx)
 
 	for _, s := range []string{
-		"DROP SEQUENCE IF EXISTS s", `DROP SEQUENCE IF EXISTS "Weird Name"`, "DROP SEQUENCE IF EXISTS small",
-		"CREATE SEQUENCE s", `CREATE SEQUENCE "Weird Name"`, "CREATE SEQUENCE small MAXVALUE 3", "SET timezone = 'UTC'", "SET seqd.x = 'y'",
+		"DROP SEQUENCE IF EXISTS s",
+		`DROP SEQUENCE IF EXISTS "Weird Name"`,
+		"DROP SEQUENCE IF EXISTS small",
+		"CREATE SEQUENCE s",
+		`CREATE SEQUENCE "Weird Name"`,
+		"CREATE SEQUENCE small MAXVALUE 3",
+		"SET timezone = 'UTC'",
+		"SET seqd.x = 'y'",
 	} {
 		if _, err := c.Exec(ctx, s).ReadAll(); err != nil {
 			t.Fatal(err)

@@ -64,7 +64,11 @@ func (r *sequenceRelation) OID() engine.OID    { return r.oid }
 func (r *sequenceRelation) Schema() engine.OID { return r.schema }
 
 func (r *sequenceRelation) Columns() []RelationColumn {
-	return []RelationColumn{{"last_value", pgtypes.Int8, -1, 1}, {"log_cnt", pgtypes.Int8, -1, 2}, {"is_called", pgtypes.Bool, -1, 3}}
+	return []RelationColumn{
+		{"last_value", pgtypes.Int8, -1, 1},
+		{"log_cnt", pgtypes.Int8, -1, 2},
+		{"is_called", pgtypes.Bool, -1, 3},
+	}
 }
 
 type sequenceScan struct {
@@ -154,7 +158,8 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	}
 
 	v, view, err := s.lookupRelation(n)
-	if err != nil && builtin.IsOwnView(n.Schema, n.Name) && n.Catalog == "" && !n.Sample && n != s.a.target && s.a.viewing() == nil {
+	if err != nil && builtin.IsOwnView(n.Schema, n.Name) && n.Catalog == "" && !n.Sample &&
+		n != s.a.target && s.a.viewing() == nil {
 		call := &parser.FuncCall{Name: []string{n.Schema, n.Name}, Pos: n.Pos}
 		return s.rangeFunction(&parser.RangeFunction{Functions: []parser.Expr{call}, Alias: n.Alias, Pos: n.Pos})
 	}
@@ -242,7 +247,15 @@ func (s *scope) systemColumns(v Relation) ([]relColumn, int) {
 
 	out := make([]relColumn, 0, len(syscat.SystemColumns))
 	for i, c := range syscat.SystemColumns {
-		out = append(out, relColumn{name: c.Name, typ: c.Type, typmod: -1, slot: base + i, tableOID: uint32(v.OID()), attnum: c.Number, hidden: true})
+		out = append(out, relColumn{
+			name:     c.Name,
+			typ:      c.Type,
+			typmod:   -1,
+			slot:     base + i,
+			tableOID: uint32(v.OID()),
+			attnum:   c.Number,
+			hidden:   true,
+		})
 	}
 
 	return out, base
@@ -250,7 +263,9 @@ func (s *scope) systemColumns(v Relation) ([]relColumn, int) {
 
 // systemValues are the default values of syscat.SystemColumns, except for the first column, tableoid. They describe a
 // row that has always existed. For user tables, placed overrides xmin and ctid.
-var systemValues = [...]value{{}, pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(1), pgtypes.NewTID(0, 1)}
+var systemValues = [...]value{
+	{}, pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(1), pgtypes.NewTID(0, 1),
+}
 
 // lookupRelation finds a relation or a system view by name. It fails with 42P01 (undefined_table) if there is none.
 func (s *scope) lookupRelation(n *parser.RangeVar) (Relation, *builtin.Relation, error) {
@@ -262,7 +277,8 @@ func (s *scope) lookupRelation(n *parser.RangeVar) (Relation, *builtin.Relation,
 
 func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation, error) {
 	if n.Catalog != "" && n.Catalog != se.Database().Name {
-		return nil, nil, namespace.ErrOtherDatabase(`"` + n.Catalog + "." + n.Schema + "." + n.Name + `"`).At(int(n.Pos))
+		return nil, nil, namespace.ErrOtherDatabase(`"` + n.Catalog + "." + n.Schema + "." + n.Name + `"`).
+			At(int(n.Pos))
 	}
 
 	path := se.SearchPath()

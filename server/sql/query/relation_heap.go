@@ -34,7 +34,8 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 
 	d.IndexesOf(t.OID, func(i *engine.Index) bool {
 		// An index may be on a column that ALTER TABLE adds, and that this definition does not have yet.
-		if i.Predicate != "" || slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return r.place(c.Number) < 0 }) {
+		if i.Predicate != "" ||
+			slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return r.place(c.Number) < 0 }) {
 			r.unanalyzed = append(r.unanalyzed, i)
 			return true
 		}

@@ -146,7 +146,8 @@ func (k *indexKey) same(x *indexKey) bool {
 		}
 	}
 
-	return slices.Equal(k.functions, x.functions) && k.database == x.database && slices.Equal(k.types, x.types) && slices.Equal(k.index.Columns, x.index.Columns) &&
+	return slices.Equal(k.functions, x.functions) && k.database == x.database &&
+		slices.Equal(k.types, x.types) && slices.Equal(k.index.Columns, x.index.Columns) &&
 		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
 }
 

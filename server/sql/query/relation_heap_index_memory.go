@@ -107,7 +107,8 @@ func (x *Indexes) errFull(k *indexKey) error {
 		what = "index \"" + k.index.Name + "\""
 	}
 
-	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of index memory: %s on table \"%s\" does not fit", what, k.rel.t.Name).
+	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of index memory: %s on table \"%s\" does not fit",
+		what, k.rel.t.Name).
 		WithDetail("The limit for all indexes together is %s.", budget.Size(x.server.limit)).
 		WithHint("Drop the index, index a shorter value such as an MD5 hash, or give the server more memory.")
 }
@@ -254,7 +255,8 @@ func (x *Indexes) sweep(current func(database, table engine.OID) *engine.Rows) {
 
 		stale, shared := measured[was.rows]
 		if !shared && now != nil {
-			was.rows.Changes(now, func(row engine.Row) { stale += int64(engine.RowSize(row.Values)) }, func(engine.Row) {})
+			was.rows.Changes(now, func(row engine.Row) { stale += int64(engine.RowSize(row.Values)) },
+				func(engine.Row) {})
 			measured[was.rows] = stale
 		}
 

@@ -28,7 +28,9 @@ func (k *indexKey) isStored() bool { return k.functions != nil && k.index.Unique
 // CallsFunction reports whether an index calls a user-defined function.
 func CallsFunction(i *engine.Index) bool {
 	return engine.FunctionsIn(i.Predicate) != nil ||
-		slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return engine.FunctionsIn(c.Expression) != nil })
+		slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool {
+			return engine.FunctionsIn(c.Expression) != nil
+		})
 }
 
 // keyMode returns ifStored if keys can be stored in the rows of a table. Otherwise it returns Isolated, because every
@@ -187,7 +189,8 @@ func (k *indexKey) explainIsolated(err error) error {
 	}
 	e := *sqlstate.From(err)
 	return e.WithHint("Index \"%s\" has rows without stored keys, so its functions run in isolation. "+
-		"When all nodes are upgraded, run REINDEX INDEX %s as the table's owner.", k.index.Name, parser.QuoteIdent(k.index.Name))
+		"When all nodes are upgraded, run REINDEX INDEX %s as the table's owner.",
+		k.index.Name, parser.QuoteIdent(k.index.Name))
 }
 
 // HasStoredKeys reports whether any row has stored keys, and therefore requires engine.SuspensionFormat.

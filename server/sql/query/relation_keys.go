@@ -103,7 +103,9 @@ func (r *keysRelation) lookUpAll(f *frame, src *relationSource, key value) (Scan
 // it returns "".
 func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 	name := c.Name[len(c.Name)-1]
-	at := slices.IndexFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool { return fn.Name == name && len(fn.Args) == len(inputs) })
+	at := slices.IndexFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool {
+		return fn.Name == name && len(fn.Args) == len(inputs)
+	})
 	if at < 0 {
 		return ""
 	}
@@ -118,7 +120,8 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 		return "To use counters per key, run CREATE EXTENSION seqd_keys in this database."
 	case !slices.Contains(s.functionsNamed(c.Name), fn):
 		schema, _ := db.SchemaByOID(x.Schema)
-		return "Extension seqd_keys is in schema \"" + schema.Name + "\". Qualify the function's name, or add that schema to search_path."
+		return "Extension seqd_keys is in schema \"" + schema.Name +
+			"\". Qualify the function's name, or add that schema to search_path."
 	case matching([]candidate{{fn: fn, args: fn.Args[:1]}}, inputs[:1]) == nil || c.ArgNames != nil:
 		return ""
 	case name == "nextvals" && len(inputs) == 3:

@@ -131,7 +131,10 @@ func (t *Types) castRow(v value, from, to spi.Type) (_ value, err error) {
 
 	r := v.Record()
 	if r == nil {
-		return t.evaluate(&rowInputExpr{arg: &ioCastExpr{info: typed(valueType(to), 0), arg: &paramExpr{info: typed(from.OID, 0)}}, to: to}, 0, v)
+		return t.evaluate(&rowInputExpr{
+			arg: &ioCastExpr{info: typed(valueType(to), 0), arg: &paramExpr{info: typed(from.OID, 0)}},
+			to:  to,
+		}, 0, v)
 	}
 
 	sameLimits := func(a, b spi.Field) bool { return a.Type.Typmod == b.Type.Typmod && a.Type.Domain == b.Type.Domain }
@@ -171,12 +174,16 @@ func (t *Types) Text(v pgtypes.Value, typ spi.Type) (string, error) {
 }
 
 // Store implements spi.Session. part must already have the type of an element or, for a slice, of the array.
-func (t *Types) Store(array pgtypes.Value, typ spi.Type, subscripts []spi.Subscript, part pgtypes.Value) (pgtypes.Value, error) {
+func (t *Types) Store(
+	array pgtypes.Value, typ spi.Type, subscripts []spi.Subscript, part pgtypes.Value,
+) (pgtypes.Value, error) {
 	if pgtypes.ElemOf(typ.OID) == 0 {
-		return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", t.TypeName(typ))
+		return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch,
+			"cannot subscript type %s because it does not support subscripting", t.TypeName(typ))
 	}
 	if n := len(subscripts); n > pgtypes.MaxDims {
-		return value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, pgtypes.MaxDims)
+		return value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"number of array dimensions (%d) exceeds the maximum allowed (%d)", n, pgtypes.MaxDims)
 	}
 
 	bound := func(n *int64) expr {
@@ -186,7 +193,10 @@ func (t *Types) Store(array pgtypes.Value, typ spi.Type, subscripts []spi.Subscr
 		return &constExpr{info: typed(pgtypes.Int4, 0), v: pgtypes.NewInt(*n)}
 	}
 
-	to := &subscriptExpr{arg: &paramExpr{}, slice: slices.ContainsFunc(subscripts, func(s spi.Subscript) bool { return s.Slice })}
+	to := &subscriptExpr{
+		arg:   &paramExpr{},
+		slice: slices.ContainsFunc(subscripts, func(s spi.Subscript) bool { return s.Slice }),
+	}
 	for _, s := range subscripts {
 		switch {
 		case !to.slice:

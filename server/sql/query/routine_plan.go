@@ -11,7 +11,8 @@ func (p *Plan) Tables() []engine.OID { return p.tables }
 
 // IsExpression reports whether the plan is a SELECT of one expression that reads no table.
 func (p *Plan) IsExpression() bool {
-	return p.err == nil && len(p.tables) == 0 && len(p.changes) == 0 && !p.Changes() && p.root.isSingle() && len(p.root.targets) == 1
+	return p.err == nil && len(p.tables) == 0 && len(p.changes) == 0 && !p.Changes() &&
+		p.root.isSingle() && len(p.root.targets) == 1
 }
 
 // Evaluation is the reusable state of one execution of an expression. It implements Rows.
@@ -20,7 +21,13 @@ type Evaluation struct{ rows }
 // Open starts a plan for which IsExpression is true. Unlike Plan.Open, it normally does not allocate.
 func (e *Evaluation) Open(p *Plan, s Session, args []pgtypes.Value) error {
 	r := &e.rows
-	r.execution = execution{Session: s, args: p.arguments(s, args), timeSlice: s.TimeSlice(), memory: &r.memory, stack: r.stack[:0]}
+	r.execution = execution{
+		Session:   s,
+		args:      p.arguments(s, args),
+		timeSlice: s.TimeSlice(),
+		memory:    &r.memory,
+		stack:     r.stack[:0],
+	}
 	r.memory.Reset(s.Budget())
 
 	if err := p.mayStart(&r.execution); err != nil {

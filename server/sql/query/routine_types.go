@@ -134,7 +134,10 @@ func TableType(t *engine.Table) spi.Type {
 	fields := make([]spi.Field, 0, len(t.Columns))
 	for i := range t.Columns {
 		if c := &t.Columns[i]; !c.Dropped {
-			fields = append(fields, spi.Field{Name: c.Name, Type: spi.Type{OID: pgtypes.OID(c.Type), Typmod: c.Typmod, Domain: pgtypes.OID(c.Domain)}})
+			fields = append(fields, spi.Field{
+				Name: c.Name,
+				Type: spi.Type{OID: pgtypes.OID(c.Type), Typmod: c.Typmod, Domain: pgtypes.OID(c.Domain)},
+			})
 		}
 	}
 
@@ -171,7 +174,9 @@ func shapeOf(fields []spi.Field) []rowField {
 // hasFields reports whether a row value has exactly the given field names and types.
 func hasFields(r *pgtypes.RecordValue, fields []spi.Field) bool {
 	return slices.EqualFunc(r.Names, fields, func(name string, f spi.Field) bool { return name == f.Name }) &&
-		slices.EqualFunc(r.Types, fields, func(typ pgtypes.OID, f spi.Field) bool { return sameValues(typ, f.Type.OID) })
+		slices.EqualFunc(r.Types, fields, func(typ pgtypes.OID, f spi.Field) bool {
+			return sameValues(typ, f.Type.OID)
+		})
 }
 
 // sameValues reports whether two types are equal, or are both row types. Row values describe their own fields.

@@ -72,8 +72,9 @@ func (s *sameness) same(a, b expr) bool {
 	if x, ok := a.(*constExpr); ok {
 		v := x.v
 		w := b.(*constExpr).v
-		return v.IsNull() == w.IsNull() && (v.IsNull() || (v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
-			(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w)))))
+		return v.IsNull() == w.IsNull() &&
+			(v.IsNull() || (v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
+				(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w)))))
 	}
 
 	if properties(a) != properties(b) {

@@ -20,7 +20,8 @@ const unsupportedFunctions = 803
 const slack = 25
 
 // internalTypes are the types that mark functions that only the server itself calls.
-var internalTypes = []string{"internal", "trigger", "event_trigger", "language_handler", "fdw_handler", "index_am_handler", "table_am_handler", "tsm_handler"}
+var internalTypes = []string{"internal", "trigger", "event_trigger", "language_handler",
+	"fdw_handler", "index_am_handler", "table_am_handler", "tsm_handler"}
 
 // TestUnsupportedFunctions counts the unsupported functions, and lists them with -v.
 func TestUnsupportedFunctions(t *testing.T) {
@@ -68,8 +69,10 @@ func TestSetFunctionsReturnSets(t *testing.T) {
 		if fn.Body != "" || (&analyzer{}).bind(c) != nil {
 			continue
 		}
-		if (fn.Set && c.impl.Set == nil) || (!fn.Set && c.impl.Pure == nil && c.impl.Metered == nil && c.impl.Func == nil) {
-			t.Errorf("%s: returns a set: %t, and its implementation is for the other kind", signature([]string{fn.Name}, nil, fn.Args), fn.Set)
+		if (fn.Set && c.impl.Set == nil) ||
+			(!fn.Set && c.impl.Pure == nil && c.impl.Metered == nil && c.impl.Func == nil) {
+			t.Errorf("%s: returns a set: %t, and its implementation is for the other kind",
+				signature([]string{fn.Name}, nil, fn.Args), fn.Set)
 		}
 	}
 }
@@ -107,7 +110,9 @@ func groupOf(fn *builtin.Function) string {
 		}
 	}
 
-	for _, prefix := range []string{"pg_", "lo_", "binary_upgrade", "hash", "bt", "brin", "gin", "gist", "spg", "be_lo"} {
+	for _, prefix := range []string{
+		"pg_", "lo_", "binary_upgrade", "hash", "bt", "brin", "gin", "gist", "spg", "be_lo",
+	} {
 		if strings.HasPrefix(fn.Name, prefix) {
 			return prefix + "*"
 		}

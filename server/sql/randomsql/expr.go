@@ -15,7 +15,8 @@ func (m *Maker) concrete(t pgtypes.OID) pgtypes.OID {
 		return t
 	}
 
-	simple := pick(m, []pgtypes.OID{pgtypes.Int4, pgtypes.Text, pgtypes.Numeric, pgtypes.Float8, pgtypes.Bool, pgtypes.Timestamptz, pgtypes.Interval, pgtypes.Int8})
+	simple := pick(m, []pgtypes.OID{pgtypes.Int4, pgtypes.Text, pgtypes.Numeric, pgtypes.Float8,
+		pgtypes.Bool, pgtypes.Timestamptz, pgtypes.Interval, pgtypes.Int8})
 	if strings.Contains(info.Name, "array") || m.oneIn(6) {
 		return pgtypes.ArrayOf(simple)
 	}
@@ -59,7 +60,8 @@ func (m *Maker) expr(t pgtypes.OID, depth int) string {
 			return m.operation(pick(m, list), depth)
 		}
 	case n == 6:
-		return "CAST(" + m.expr(pick(m, []pgtypes.OID{t, pgtypes.Text, m.anyType()}), depth) + " AS " + pgtypes.Format(t) + ")"
+		return "CAST(" + m.expr(pick(m, []pgtypes.OID{t, pgtypes.Text, m.anyType()}), depth) +
+			" AS " + pgtypes.Format(t) + ")"
 	case n == 7 && elem == 0:
 		return "(" + m.expr(pgtypes.ArrayOf(t), depth) + ")[" + m.expr(pgtypes.Int4, 0) + "]"
 	case n == 7:
@@ -108,7 +110,10 @@ func (m *Maker) construct(t pgtypes.OID, depth int) string {
 		return "(" + m.query(depth) + ")"
 	}
 
-	return pick(m, []string{"current_date", "localtime(0)", "current_timestamp(9)", "user", "current_catalog", "$1", "$2"}) + "::text::" + pgtypes.Format(t)
+	return pick(m, []string{
+		"current_date", "localtime(0)", "current_timestamp(9)", "user", "current_catalog", "$1", "$2",
+	}) +
+		"::text::" + pgtypes.Format(t)
 }
 
 // compared writes a predicate.
@@ -118,17 +123,22 @@ func (m *Maker) compared(t pgtypes.OID, depth int) string {
 	case 0:
 		return "(" + e() + " IN (" + m.many(1, 3, ", ", e) + "))"
 	case 1:
-		return "(" + e() + pick(m, []string{" = ANY ", " <> ALL ", " < SOME "}) + "(" + m.expr(pgtypes.ArrayOf(t), depth) + "))"
+		return "(" + e() + pick(m, []string{" = ANY ", " <> ALL ", " < SOME "}) + "(" +
+			m.expr(pgtypes.ArrayOf(t), depth) + "))"
 	case 2:
 		return "(" + e() + pick(m, []string{" IN ", " = ANY ", " >= ALL ", " NOT IN "}) + "(" + m.query(depth) + "))"
 	case 3:
 		return "(" + e() + pick(m, []string{" BETWEEN ", " NOT BETWEEN SYMMETRIC "}) + e() + " AND " + e() + ")"
 	case 4:
-		return "(" + e() + pick(m, []string{" IS NULL", " IS NOT TRUE", " IS DISTINCT FROM 1", " IS UNKNOWN", " IS NFKC NORMALIZED", " IS DOCUMENT"}) + ")"
+		return "(" + e() + pick(m, []string{
+			" IS NULL", " IS NOT TRUE", " IS DISTINCT FROM 1", " IS UNKNOWN", " IS NFKC NORMALIZED", " IS DOCUMENT",
+		}) + ")"
 	case 5:
-		return "(" + e() + pick(m, []string{" LIKE ", " NOT ILIKE ", " SIMILAR TO "}) + e() + pick(m, []string{"", " ESCAPE '#'", " ESCAPE ''"}) + ")"
+		return "(" + e() + pick(m, []string{" LIKE ", " NOT ILIKE ", " SIMILAR TO "}) + e() +
+			pick(m, []string{"", " ESCAPE '#'", " ESCAPE ''"}) + ")"
 	case 6:
-		return "((" + e() + ", " + e() + ")" + pick(m, []string{" = ", " < ", " <> ", " OVERLAPS ", " IS DISTINCT FROM "}) + "(" + e() + ", " + e() + "))"
+		return "((" + e() + ", " + e() + ")" +
+			pick(m, []string{" = ", " < ", " <> ", " OVERLAPS ", " IS DISTINCT FROM "}) + "(" + e() + ", " + e() + "))"
 	case 7:
 		return "(NOT " + e() + pick(m, []string{" AND ", " OR "}) + e() + ")"
 	case 8:
@@ -197,7 +207,11 @@ func (m *Maker) ordered(f *builtin.Function) string {
 func (m *Maker) behind(f *builtin.Function) string {
 	out := ""
 	if (f.Kind == 'a' && m.oneIn(6)) || m.mistake() {
-		out = pick(m, []string{" FILTER (WHERE true)", " FILTER (WHERE " + m.expr(pgtypes.Bool, 1) + ")", " WITHIN GROUP (ORDER BY " + m.expr(pgtypes.Int4, 1) + ")"})
+		out = pick(m, []string{
+			" FILTER (WHERE true)",
+			" FILTER (WHERE " + m.expr(pgtypes.Bool, 1) + ")",
+			" WITHIN GROUP (ORDER BY " + m.expr(pgtypes.Int4, 1) + ")",
+		})
 	}
 	if f.Kind == 'w' || (f.Kind == 'a' && m.oneIn(4)) || m.mistake() {
 		out += " OVER (" + m.window() + ")"
@@ -217,7 +231,13 @@ func (m *Maker) window() string {
 
 	if m.oneIn(3) {
 		bound := func() string {
-			return pick(m, []string{"UNBOUNDED PRECEDING", "CURRENT ROW", "UNBOUNDED FOLLOWING", m.expr(pgtypes.Int8, 0) + " PRECEDING", m.expr(pgtypes.Int8, 0) + " FOLLOWING"})
+			return pick(m, []string{
+				"UNBOUNDED PRECEDING",
+				"CURRENT ROW",
+				"UNBOUNDED FOLLOWING",
+				m.expr(pgtypes.Int8, 0) + " PRECEDING",
+				m.expr(pgtypes.Int8, 0) + " FOLLOWING",
+			})
 		}
 		out += pick(m, []string{" ROWS", " RANGE", " GROUPS"}) + " BETWEEN " + bound() + " AND " + bound() +
 			pick(m, []string{"", " EXCLUDE TIES", " EXCLUDE GROUP", " EXCLUDE CURRENT ROW"})

@@ -18,10 +18,12 @@ func (m *Maker) query(depth int) string {
 	case m.oneIn(10):
 		return m.values(depth)
 	case m.oneIn(10):
-		return "(" + m.query(depth-1) + ") " + pick(m, []string{"UNION", "UNION ALL", "INTERSECT", "EXCEPT ALL"}) + " (" + m.query(depth-1) + ")" + m.tail(depth)
+		return "(" + m.query(depth-1) + ") " + pick(m, []string{"UNION", "UNION ALL", "INTERSECT", "EXCEPT ALL"}) +
+			" (" + m.query(depth-1) + ")" + m.tail(depth)
 	case m.oneIn(10):
 		name := m.name()
-		return "WITH " + pick(m, []string{"", "RECURSIVE "}) + name + " AS (" + m.query(depth-1) + ") SELECT " + m.targets(depth) + " FROM " + name + m.tail(depth)
+		return "WITH " + pick(m, []string{"", "RECURSIVE "}) + name + " AS (" + m.query(depth-1) +
+			") SELECT " + m.targets(depth) + " FROM " + name + m.tail(depth)
 	}
 
 	from := m.from(depth)
@@ -79,13 +81,15 @@ func (m *Maker) tail(depth int) string {
 	out := ""
 	if m.oneIn(4) {
 		key := func() string {
-			return pick(m, []string{"1", "1", m.expr(pgtypes.Int4, depth-1)}) + pick(m, []string{"", " DESC", " NULLS FIRST", " USING > NULLS LAST"})
+			return pick(m, []string{"1", "1", m.expr(pgtypes.Int4, depth-1)}) +
+				pick(m, []string{"", " DESC", " NULLS FIRST", " USING > NULLS LAST"})
 		}
 		out += " ORDER BY " + m.many(1, 2, ", ", key)
 	}
 
 	if m.oneIn(4) {
-		out += pick(m, []string{" LIMIT 2", " OFFSET 1", " FETCH NEXT ROW ONLY", " LIMIT " + m.expr(pgtypes.Int8, 1), " OFFSET " + m.expr(pgtypes.Int8, 0), " FOR UPDATE"})
+		out += pick(m, []string{" LIMIT 2", " OFFSET 1", " FETCH NEXT ROW ONLY", " LIMIT " + m.expr(pgtypes.Int8, 1),
+			" OFFSET " + m.expr(pgtypes.Int8, 0), " FOR UPDATE"})
 	}
 
 	return out
@@ -97,7 +101,13 @@ func (m *Maker) grouping(depth int) string {
 	}
 	list := func() string { return m.many(1, 3, ", ", item) }
 	return pick(m, []string{"", "DISTINCT "}) +
-		pick(m, []string{list(), list(), "ROLLUP (" + list() + ")", "CUBE (" + list() + ")", "GROUPING SETS (" + list() + ", (), CUBE (" + list() + "))"})
+		pick(m, []string{
+			list(),
+			list(),
+			"ROLLUP (" + list() + ")",
+			"CUBE (" + list() + ")",
+			"GROUPING SETS (" + list() + ", (), CUBE (" + list() + "))",
+		})
 }
 
 // from writes FROM with its items. Expressions may use their columns from then on.
@@ -150,5 +160,6 @@ func (m *Maker) fromItem(depth int) string {
 		return item + " AS " + alias + "(" + column + " " + pgtypes.Format(m.anyType()) + ")"
 	}
 
-	return item + " AS " + alias + pick(m, []string{"(" + column + ")", "(" + column + ")", "(" + column + ")", "(" + column + ")", "(" + column + ", " + m.name() + ")"})
+	return item + " AS " + alias + pick(m, []string{"(" + column + ")", "(" + column + ")",
+		"(" + column + ")", "(" + column + ")", "(" + column + ", " + m.name() + ")"})
 }

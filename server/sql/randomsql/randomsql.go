@@ -136,5 +136,6 @@ var lists = sync.OnceValue(func() *catalog {
 })
 
 func (c *catalog) unusual(t pgtypes.OID) bool {
-	return !slices.Contains(c.known, t) && !slices.Contains(c.known, pgtypes.ElemOf(t)) && !pgtypes.IsPolymorphic(t) && t != pgtypes.Any && t != pgtypes.Record
+	return !slices.Contains(c.known, t) && !slices.Contains(c.known, pgtypes.ElemOf(t)) &&
+		!pgtypes.IsPolymorphic(t) && t != pgtypes.Any && t != pgtypes.Record
 }

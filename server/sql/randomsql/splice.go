@@ -7,7 +7,8 @@ import (
 )
 
 // tokens matches the words, literals and punctuation of a statement.
-var tokens = regexp.MustCompile(`(?s)'(?:[^']|'')*'|"(?:[^"]|"")*"|\$\d+|[\p{L}_][\p{L}\d_]*|\d+(?:\.\d+)?|::|[-+*/<>=~!@#%^&|]+|\S`)
+var tokens = regexp.MustCompile(
+	`(?s)'(?:[^']|'')*'|"(?:[^"]|"")*"|\$\d+|[\p{L}_][\p{L}\d_]*|\d+(?:\.\d+)?|::|[-+*/<>=~!@#%^&|]+|\S`)
 
 // spliced returns one of the given statements with some tokens deleted, duplicated or replaced.
 func (m *Maker) spliced() string {

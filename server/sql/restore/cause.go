@@ -58,7 +58,10 @@ var consequences = []sqlstate.Code{
 
 // rejections lists the other errors with which seqd can reject a definition that PostgreSQL has accepted.
 var rejections = []sqlstate.Code{
-	sqlstate.InvalidSchemaName, sqlstate.InvalidParameterValue, sqlstate.InvalidTextRepresentation, sqlstate.InvalidForeignKey,
+	sqlstate.InvalidSchemaName,
+	sqlstate.InvalidParameterValue,
+	sqlstate.InvalidTextRepresentation,
+	sqlstate.InvalidForeignKey,
 }
 
 // Code reports whether the restore explains the error of a trigger or of another user-defined function.
@@ -112,7 +115,8 @@ var removedTypes = []string{"abstime", "reltime", "tinterval", "smgr"}
 func (c Causes) IsMisspelled(err error) bool {
 	e := sqlstate.From(err)
 	names := missingNames(e)
-	if !c.Qualified || len(names) != 1 || (!strings.HasPrefix(e.Message, `type "`) && !strings.HasPrefix(e.Message, `relation "`)) {
+	if !c.Qualified || len(names) != 1 ||
+		(!strings.HasPrefix(e.Message, `type "`) && !strings.HasPrefix(e.Message, `relation "`)) {
 		return false
 	}
 
@@ -124,7 +128,8 @@ func (c Causes) IsMisspelled(err error) bool {
 // not created an object yet.
 func (c Causes) Unresolved(err error) bool {
 	code := sqlstate.CodeOf(err)
-	return c.PgDump && code[:2] != "22" && !errors.Is(err, plpgsql.ErrRaised) && (code == sqlstate.UndefinedColumn || c.Definition(err))
+	return c.PgDump && code[:2] != "22" && !errors.Is(err, plpgsql.ErrRaised) &&
+		(code == sqlstate.UndefinedColumn || c.Definition(err))
 }
 
 // IsHidden reports whether err is about an unqualified name that exists, but that pg_dump's empty search_path hides.
@@ -167,7 +172,8 @@ func (c Causes) Definition(err error) bool {
 	case code == sqlstate.UndefinedColumn && !errors.Is(err, errInDefinition):
 		return c.PgDump && c.isImplicitColumn(sqlstate.From(err)) // A dump has all other columns of its tables.
 	case slices.Contains(consequences, code), slices.Contains(rejections, code), errors.Is(err, errInDefinition):
-		return c.PgDump || c.has(ADefinition) || (c.has(APart) && (code == sqlstate.UndefinedObject || code == sqlstate.InvalidForeignKey))
+		return c.PgDump || c.has(ADefinition) ||
+			(c.has(APart) && (code == sqlstate.UndefinedObject || code == sqlstate.InvalidForeignKey))
 	}
 
 	return false
@@ -206,7 +212,9 @@ func (c Causes) Statement(stmt parser.Statement, err error) bool {
 			return c.PgDump || c.Code(err) // pg_dump --clean can run on an older version of the table.
 		}
 
-		extends = slices.ContainsFunc(stmt.Commands, func(cmd parser.AlterTableCmd) bool { return cmd.Constraint != nil })
+		extends = slices.ContainsFunc(stmt.Commands, func(cmd parser.AlterTableCmd) bool {
+			return cmd.Constraint != nil
+		})
 		if extends && c.IsMisspelled(err) {
 			return c.wasSkipped(e)
 		}
@@ -298,7 +306,8 @@ func (c Causes) LacksRows(t *engine.Table) bool {
 		return false
 	}
 	why := c.WhyIncomplete(t.OID, false)
-	return (why != "" && !strings.HasPrefix(why, RejectedRows) && why != RolledBackRows) || c.DB.HasMarker(engine.HasChildrenMarker(t.OID))
+	return (why != "" && !strings.HasPrefix(why, RejectedRows) && why != RolledBackRows) ||
+		c.DB.HasMarker(engine.HasChildrenMarker(t.OID))
 }
 
 func (c Causes) hasNullColumn(t *engine.Table) bool {

@@ -114,7 +114,8 @@ func (c Causes) readsChanged(t *engine.Table, columns []int16) bool {
 
 // redefined reports whether a column may have become a text column, or lost its collation.
 func (c Causes) redefined(t *engine.Table, column *engine.Column) bool {
-	if !slices.Contains([]pgtypes.OID{pgtypes.Text, pgtypes.TextArray, pgtypes.Varchar, pgtypes.BPChar}, pgtypes.OID(column.Type)) {
+	if !slices.Contains([]pgtypes.OID{pgtypes.Text, pgtypes.TextArray, pgtypes.Varchar, pgtypes.BPChar},
+		pgtypes.OID(column.Type)) {
 		return false
 	}
 
@@ -154,7 +155,8 @@ func (c Causes) localeMatters(t *engine.Table, x parser.Expr, e *sqlstate.Error)
 func isASCII(s string) bool { return utf8.RuneCountInString(s) == len(s) }
 
 func anyColumn(t *engine.Table, numbers []int16, is func(*engine.Column) bool) bool {
-	return t != nil && slices.ContainsFunc(numbers, func(n int16) bool { return t.ColumnAt(n) != nil && is(t.ColumnAt(n)) })
+	return t != nil &&
+		slices.ContainsFunc(numbers, func(n int16) bool { return t.ColumnAt(n) != nil && is(t.ColumnAt(n)) })
 }
 
 // columnNumbers returns the numbers of the named columns that exist. t may be nil.

@@ -150,11 +150,15 @@ func TestTablesOfSkippedExtensions(t *testing.T) {
 }
 
 func TestHeaderOfPgDump(t *testing.T) {
-	const strings, bodies, messages = "SET standard_conforming_strings = on;", "SET check_function_bodies = false;", "SET client_min_messages = warning;"
+	const strings, bodies, messages = "SET standard_conforming_strings = on;",
+		"SET check_function_bodies = false;", "SET client_min_messages = warning;"
 	for header, want := range map[string]string{
-		strings + bodies + messages + "SET search_path = public, pg_catalog":                                       "SKIPPED",
-		strings + "SET ROLE postgres;" + bodies + "SET xmloption = content;" + messages + "SET row_security = off": "SKIPPED",
-		strings + "SELECT set_config('search_path', '', false);" + bodies + messages + "SET search_path TO public": "SKIPPED",
+		strings + bodies + messages +
+			"SET search_path = public, pg_catalog": "SKIPPED",
+		strings + "SET ROLE postgres;" + bodies + "SET xmloption = content;" + messages +
+			"SET row_security = off": "SKIPPED",
+		strings + "SELECT set_config('search_path', '', false);" + bodies + messages +
+			"SET search_path TO public": "SKIPPED",
 		bodies + messages: "42704",
 		messages + strings + "SET intervalstyle = iso_8601;" + bodies + messages: "42704", // A migration on a connection of Rails.
 		strings + bodies + messages + bodies:                                     "42704",

@@ -16,7 +16,8 @@ const skippedDefault = "seqd skipped this default: "
 // FailingDefault returns the expression that replaces a default that seqd cannot evaluate. typ is the name of the
 // column's type.
 func FailingDefault(original, typ string) string {
-	return "pg_catalog.current_setting('" + skippedDefault + strings.ReplaceAll(strings.TrimSpace(original), "'", "''") + "')::" + typ
+	return "pg_catalog.current_setting('" + skippedDefault +
+		strings.ReplaceAll(strings.TrimSpace(original), "'", "''") + "')::" + typ
 }
 
 // CheckSetting returns an error if name is the setting that a FailingDefault reads.

@@ -84,5 +84,6 @@ func TestRowsWithDifferentFieldsCanBeSorted(t *testing.T) {
 }
 
 func TestNestingOfRecordsIsLimited(t *testing.T) {
-	runScript(t, "DO 'DECLARE r record := ROW(1); BEGIN FOR i IN 1..5001 LOOP SELECT r AS x INTO r; END LOOP; END' => 54001")
+	runScript(t,
+		"DO 'DECLARE r record := ROW(1); BEGIN FOR i IN 1..5001 LOOP SELECT r AS x INTO r; END LOOP; END' => 54001")
 }

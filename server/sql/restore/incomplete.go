@@ -43,7 +43,8 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 
 	relative := ts.ancestorWithRows(table)
 	if relative != nil {
-		return fmt.Sprintf("it was a partition of table \"%s\", and seqd does not route that table's rows to partitions", relative.Name)
+		return fmt.Sprintf("it was a partition of table \"%s\", and seqd does not route that table's rows to partitions",
+			relative.Name)
 	}
 	if only || !ts.DB.HasMarker(engine.HasChildrenMarker(table)) {
 		return ""
@@ -57,7 +58,8 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 	})
 
 	if relative != nil {
-		return fmt.Sprintf("table \"%s\" was its partition or child table, and seqd does not include a child's rows in the parent table", relative.Name)
+		return fmt.Sprintf("table \"%s\" was its partition or child table, and seqd does not include a child's rows in the parent table",
+			relative.Name)
 	}
 
 	return ""

@@ -20,12 +20,14 @@ const ReloadKeysHint = "Fix the cause and load sequence_keys and sequence_reques
 // if the suspension of the keys was not confirmed.
 func MissingKeysWarning(suspended bool) *sqlstate.Error {
 	if !suspended {
-		return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "could not suspend keys after sequence_keys or sequence_requests failed to load from the dump").
+		return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState,
+			"could not suspend keys after sequence_keys or sequence_requests failed to load from the dump").
 			WithHint("Load both tables from the dump again before you call nextval with a key. " +
 				"Otherwise a missing key starts again at the sequence's START value and can return duplicates.")
 	}
 
-	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys are suspended, because sequence_keys or sequence_requests failed to load from the dump").
+	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState,
+		"keys are suspended, because sequence_keys or sequence_requests failed to load from the dump").
 		WithDetail("A key that was not loaded could return duplicates, so nextval calls that pass a key fail until you resume the keys. " +
 			"A sequence that already has keys keeps serving unless a row was ahead of them.").
 		WithHint(ReloadKeysHint)

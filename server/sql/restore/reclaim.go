@@ -105,7 +105,9 @@ func (r *Reclaimable) put(id engine.SequenceID, t tally) {
 // All reports whether every value that a sequence in the given state has passed was noted, except for the given
 // number of values that the caller has cached. It also returns the tables that received the values. The values are
 // reclaimable only if those tables still have never had rows.
-func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64, now sequence.State, cached uint64) ([]engine.OID, bool) {
+func (r *Reclaimable) All(
+	id engine.SequenceID, p sequence.Params, epoch uint64, now sequence.State, cached uint64,
+) ([]engine.OID, bool) {
 	n, ok := passed(p, now)
 	if !ok || n == 0 {
 		return nil, now == sequence.State{LastValue: p.Start, LogCount: now.LogCount}
@@ -119,7 +121,9 @@ func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64,
 }
 
 // Set records a setval call that has skipped only reclaimable values, which the given tables may hold.
-func (r *Reclaimable) Set(id engine.SequenceID, p sequence.Params, epoch uint64, to sequence.State, tables []engine.OID) {
+func (r *Reclaimable) Set(
+	id engine.SequenceID, p sequence.Params, epoch uint64, to sequence.State, tables []engine.OID,
+) {
 	if n, ok := passed(p, to); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()

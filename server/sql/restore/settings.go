@@ -10,7 +10,8 @@ import (
 // newerSettings lists the parameters that PostgreSQL 16, 17 and 18 added, that a session can set, and that seqd
 // does not have.
 var newerSettings = []string{
-	"createrole_self_grant", "debug_logical_replication_streaming", "debug_parallel_query", "enable_distinct_reordering",
+	"createrole_self_grant", "debug_logical_replication_streaming", "debug_parallel_query",
+	"enable_distinct_reordering",
 	"enable_group_by_reordering", "enable_presorted_aggregate", "enable_self_join_elimination", "event_triggers",
 	"extension_control_path", "file_copy_method", "icu_validation_level", "io_combine_limit", "log_lock_failures",
 	"md5_password_warnings", "output_plugin_libraries", "scram_iterations", "track_cost_delay_timing",

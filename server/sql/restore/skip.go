@@ -77,11 +77,12 @@ func CanSkipChange(db *engine.Database, stmt parser.Statement, target *engine.Ta
 			return false
 		}
 		parts := []any{stmt.Source, stmt.OnConflict, stmt.Columns}
-		return !has[*parser.RangeVar](parts) && !has[*parser.ParamRef](parts) && !has[*parser.SetToDefault](stmt.OnConflict) &&
-			!callsSequence(db, parts, analyzed)
+		return !has[*parser.RangeVar](parts) && !has[*parser.ParamRef](parts) &&
+			!has[*parser.SetToDefault](stmt.OnConflict) && !callsSequence(db, parts, analyzed)
 	case *parser.UpdateStmt:
 		// pg_dump updates pg_database before it drops a template. Old versions update pg_class to disable triggers.
-		return stmt.Relation.Schema == "pg_catalog" && (stmt.Relation.Name == "pg_database" || stmt.Relation.Name == "pg_class") &&
+		return stmt.Relation.Schema == "pg_catalog" &&
+			(stmt.Relation.Name == "pg_database" || stmt.Relation.Name == "pg_class") &&
 			stmt.With == nil && stmt.Returning == nil && !callsSequence(db, stmt, true)
 	}
 
@@ -207,17 +208,27 @@ func defaultCallsSequence(db *engine.Database, c *engine.Column) bool {
 		text = t.Domain.Default
 	}
 
-	return c.Identity != 0 || strings.Contains(text, "nextval") || strings.Contains(text, "setval") || strings.Contains(text, skippedDefault) ||
+	return c.Identity != 0 || strings.Contains(text, "nextval") || strings.Contains(text, "setval") ||
+		strings.Contains(text, skippedDefault) ||
 		len(engine.FunctionsIn(text)) > 0 ||
-		slices.ContainsFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool { return strings.Contains(text, pgtypes.Mark(fn.OID)) })
+		slices.ContainsFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool {
+			return strings.Contains(text, pgtypes.Mark(fn.OID))
+		})
 }
 
 // skippedCalls maps each function that dumps call and seqd lacks to the feature that the function restores.
 var skippedCalls = map[string]string{
-	"lo_create": "large objects", "lo_creat": "large objects", "lo_open": "large objects", "lowrite": "large objects",
-	"lo_close": "large objects", "lo_unlink": "large objects", "lo_from_bytea": "large objects", "lo_put": "large objects",
-	"lo_import":                 "large objects",
-	"pg_restore_relation_stats": "planner statistics", "pg_restore_attribute_stats": "planner statistics",
+	"lo_create":                  "large objects",
+	"lo_creat":                   "large objects",
+	"lo_open":                    "large objects",
+	"lowrite":                    "large objects",
+	"lo_close":                   "large objects",
+	"lo_unlink":                  "large objects",
+	"lo_from_bytea":              "large objects",
+	"lo_put":                     "large objects",
+	"lo_import":                  "large objects",
+	"pg_restore_relation_stats":  "planner statistics",
+	"pg_restore_attribute_stats": "planner statistics",
 }
 
 // SkippedCall recognizes the queries with which a dump restores large objects or planner statistics, and returns
@@ -240,7 +251,8 @@ func SkippedCall(stmt *parser.SelectStmt) string {
 // featureOf returns the feature that a call restores, or "". Old dumps nest such calls: lo_open(lo_create(…), …).
 func featureOf(call *parser.FuncCall) string {
 	if (len(call.Name) > 1 && call.Name[0] != "pg_catalog") ||
-		slices.ContainsFunc(parser.NodesIn[*parser.FuncCall](*call), func(inner *parser.FuncCall) bool { return featureOf(inner) == "" }) {
+		slices.ContainsFunc(parser.NodesIn[*parser.FuncCall](*call),
+			func(inner *parser.FuncCall) bool { return featureOf(inner) == "" }) {
 		return ""
 	}
 	return skippedCalls[call.Name[len(call.Name)-1]]

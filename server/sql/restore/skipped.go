@@ -37,9 +37,12 @@ func extensionIn(schema string) Skip { return namedSkip("extension in " + schema
 
 // withoutRelations lists common extensions that contain no tables, views or schemas.
 var withoutRelations = []string{
-	"adminpack", "amcheck", "bloom", "btree_gin", "btree_gist", "cube", "dblink", "dict_int", "dict_xsyn", "earthdistance",
-	"file_fdw", "fuzzystrmatch", "intarray", "isn", "lo", "ltree", "moddatetime", "pageinspect", "pg_prewarm", "pg_trgm",
-	"pgrowlocks", "pgstattuple", "plperl", "plpython3u", "postgres_fdw", "seg", "tablefunc", "unaccent", "vector", "xml2",
+	"adminpack", "amcheck", "bloom", "btree_gin", "btree_gist", "cube", "dblink",
+	"dict_int", "dict_xsyn", "earthdistance",
+	"file_fdw", "fuzzystrmatch", "intarray", "isn", "lo", "ltree", "moddatetime",
+	"pageinspect", "pg_prewarm", "pg_trgm",
+	"pgrowlocks", "pgstattuple", "plperl", "plpython3u", "postgres_fdw", "seg",
+	"tablefunc", "unaccent", "vector", "xml2",
 }
 
 func namedSkip(name string) Skip { return firstNamedSkip + Skip(crc32.ChecksumIEEE([]byte(name))>>2) }
@@ -75,7 +78,8 @@ func (set Skipped) Add(s Skip) {
 
 // definingTags lists the beginnings of the tags of unsupported statements that count as ADefinition.
 var definingTags = []string{
-	"user-defined ", "the syntax of this function", "CREATE AGGREGATE", "CREATE OPERATOR", "CREATE CAST", "CREATE COLLATION",
+	"user-defined ", "the syntax of this function", "CREATE AGGREGATE", "CREATE OPERATOR",
+	"CREATE CAST", "CREATE COLLATION",
 	"CREATE TEXT SEARCH", "CREATE LANGUAGE", "CREATE TRANSFORM", "CREATE ACCESS METHOD", "CREATE TABLESPACE",
 }
 

@@ -42,9 +42,11 @@ type entry struct {
 // calling the version that it started with, even if that version has been replaced.
 func (e *entry) fits(call *spi.Call) bool {
 	a, b := e.call.Function, call.Function
-	return (a == b || (a.Body == b.Body && a.Standard == b.Standard && a.Language == b.Language && a.Volatility == b.Volatility &&
-		slices.Equal(a.Params, b.Params))) &&
-		e.call.Result.Equal(&call.Result) && slices.EqualFunc(e.call.Params, call.Params, func(a, b spi.Type) bool { return a.Equal(&b) })
+	return (a == b ||
+		(a.Body == b.Body && a.Standard == b.Standard && a.Language == b.Language && a.Volatility == b.Volatility &&
+			slices.Equal(a.Params, b.Params))) &&
+		e.call.Result.Equal(&call.Result) &&
+		slices.EqualFunc(e.call.Params, call.Params, func(a, b spi.Type) bool { return a.Equal(&b) })
 }
 
 // compiled returns the compiled function for a call. The caller must release it.

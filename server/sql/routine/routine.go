@@ -101,7 +101,8 @@ func (r *Runner) compile(call *spi.Call) (body, error) {
 	case engine.LanguageSQL:
 		return r.compileSQL(call)
 	default:
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd cannot run %s %s, because it is written in language %s",
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"seqd cannot run %s %s, because it is written in language %s",
 			fn.Noun(), r.Signature(fn), fn.Language).WithHint("Rewrite it in SQL or PL/pgSQL.")
 	}
 }
@@ -132,7 +133,8 @@ func (r *Runner) Do(stmt *parser.DoStmt, superuser bool) error {
 		return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for language %s", name)
 	}
 
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "language \"%s\" does not support inline code execution", stmt.Language)
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "language \"%s\" does not support inline code execution",
+		stmt.Language)
 }
 
 // Bytes returns the size of the compiled bodies and prepared statements. r may be nil.

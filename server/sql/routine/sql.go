@@ -108,9 +108,13 @@ func (p *parameters) values(args []pgtypes.Value) []pgtypes.Value {
 
 // parseSQL parses the body of a function. An error has a position in the body.
 func (r *Runner) parseSQL(call *spi.Call) (b *sqlBody, err error) {
-	b = &sqlBody{r: r, params: parameters{call: &spi.Call{Function: call.Function, Params: call.Params, Result: call.Result}}}
+	b = &sqlBody{
+		r:      r,
+		params: parameters{call: &spi.Call{Function: call.Function, Params: call.Params, Result: call.Result}},
+	}
 	if standard := call.Function.Standard; standard != nil {
-		b.script, err = r.prepareWith(parser.ParseStandardBody, standard.Query, parser.Strings{Escapes: standard.Escapes}, &b.params)
+		b.script, err = r.prepareWith(parser.ParseStandardBody, standard.Query,
+			parser.Strings{Escapes: standard.Escapes}, &b.params)
 	} else {
 		b.script, err = r.prepare(call.Function.Body, &b.params)
 	}
@@ -191,7 +195,8 @@ func (b *sqlBody) check() error {
 }
 
 func errCallWithOutput() error {
-	return sqlstate.New(sqlstate.FeatureNotSupported, "calling procedures with output arguments is not supported in SQL functions")
+	return sqlstate.New(sqlstate.FeatureNotSupported,
+		"calling procedures with output arguments is not supported in SQL functions")
 }
 
 // Size implements body.
@@ -243,7 +248,8 @@ func (b *sqlBody) run(f *sqlFrame, call *spi.Call) (pgtypes.Value, error) {
 			}
 
 			f.statement = i + 1
-			f.inlined = len(statements) == 1 && s.expression && !fn.SecurityDefiner && !fn.ReturnsSet && !fn.Procedure && len(fn.Settings) == 0
+			f.inlined = len(statements) == 1 && s.expression && !fn.SecurityDefiner &&
+				!fn.ReturnsSet && !fn.Procedure && len(fn.Settings) == 0
 			return b.params.values(call.Args), nil
 		}, fn.Volatility != 'v')
 

@@ -16,7 +16,8 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 	}
 
 	mismatch := func(detail string, args ...any) (bool, error) {
-		return false, sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, "return type mismatch in function declared to return %s",
+		return false, sqlstate.Errorf(sqlstate.InvalidFunctionDefinition,
+			"return type mismatch in function declared to return %s",
 			b.r.TypeName(want)).WithDetail(detail, args...)
 	}
 
@@ -46,7 +47,8 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 			return mismatch("Final statement returns too many columns.")
 		}
 		if to := want.Fields[i].Type; !fits(c.Type, to) {
-			return mismatch("Final statement returns %s instead of %s at column %d.", b.r.TypeName(c.Type), b.r.TypeName(to), i+1)
+			return mismatch("Final statement returns %s instead of %s at column %d.",
+				b.r.TypeName(c.Type), b.r.TypeName(to), i+1)
 		}
 	}
 
@@ -61,7 +63,9 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 // The fields are converted only if the result is the row type of a table. row is nil if the value is not a row.
 func (b *sqlBody) checkRow(row *pgtypes.RecordValue, want spi.Type) error {
 	mismatch := func(detail string, args ...any) error {
-		return sqlstate.New(sqlstate.DatatypeMismatch, "function return row and query-specified return row do not match").WithDetail(detail, args...)
+		return sqlstate.New(sqlstate.DatatypeMismatch,
+			"function return row and query-specified return row do not match").
+			WithDetail(detail, args...)
 	}
 	switch {
 	case row == nil || want.Fields == nil:

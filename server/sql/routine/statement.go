@@ -282,7 +282,8 @@ func (s *statement) commandName() string {
 
 // Reads reports whether the open result of a statement in a function reads a table that matches. r may be nil.
 func (r *Runner) Reads(matches func(table engine.OID) bool) bool {
-	return r != nil && slices.ContainsFunc(r.open, func(res *result) bool { return slices.ContainsFunc(res.plan.Tables(), matches) })
+	return r != nil &&
+		slices.ContainsFunc(r.open, func(res *result) bool { return slices.ContainsFunc(res.plan.Tables(), matches) })
 }
 
 // result implements spi.Result.

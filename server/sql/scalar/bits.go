@@ -17,9 +17,13 @@ func init() {
 			s := a[0].Text()
 			return text(fillBytes(m, len(s), func(i int) byte { return s[i] ^ 1 }))
 		},
-		"bitshiftleft":  func(m *meter.Meter, a []Value) (Value, error) { return text(shiftBits(m, a[0].Text(), a[1].Int())) },
-		"bitshiftright": func(m *meter.Meter, a []Value) (Value, error) { return text(shiftBits(m, a[0].Text(), -a[1].Int())) },
-		"bitsetbit":     setBit,
+		"bitshiftleft": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(shiftBits(m, a[0].Text(), a[1].Int()))
+		},
+		"bitshiftright": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(shiftBits(m, a[0].Text(), -a[1].Int()))
+		},
+		"bitsetbit": setBit,
 		"bitposition": func(m *meter.Meter, a []Value) (Value, error) {
 			if a[0].Text() == "" {
 				return integer(0)
@@ -36,16 +40,22 @@ func init() {
 		"bit": func(m *meter.Meter, a []Value) (Value, error) {
 			return fitBits(m, a[0].Text(), a[1].Int(), a[2].Bool())
 		},
-		"bitfromint4": func(m *meter.Meter, a []Value) (Value, error) { return text(bitsOf(m, a[0].Int(), a[1].Int())) },
-		"bitfromint8": func(m *meter.Meter, a []Value) (Value, error) { return text(bitsOf(m, a[0].Int(), a[1].Int())) },
+		"bitfromint4": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(bitsOf(m, a[0].Int(), a[1].Int()))
+		},
+		"bitfromint8": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(bitsOf(m, a[0].Int(), a[1].Int()))
+		},
 	})
 
 	addAnySize(map[string]Func{
-		"bitlength":        func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
-		"bitoctetlength":   func(a []Value) (Value, error) { return integer((len(a[0].Text()) + 7) / 8) },
-		"bit_bit_count":    func(a []Value) (Value, error) { return integer(strings.Count(a[0].Text(), "1")) },
-		"bitgetbit":        getBit,
-		"bitsubstr":        func(a []Value) (Value, error) { return byteSubstr(a[0].Text(), a[1].Int(), a[2].Int(), true) },
+		"bitlength":      func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
+		"bitoctetlength": func(a []Value) (Value, error) { return integer((len(a[0].Text()) + 7) / 8) },
+		"bit_bit_count":  func(a []Value) (Value, error) { return integer(strings.Count(a[0].Text(), "1")) },
+		"bitgetbit":      getBit,
+		"bitsubstr": func(a []Value) (Value, error) {
+			return byteSubstr(a[0].Text(), a[1].Int(), a[2].Int(), true)
+		},
 		"bitsubstr_no_len": func(a []Value) (Value, error) { return byteSubstr(a[0].Text(), a[1].Int(), 0, false) },
 		"varbit":           func(a []Value) (Value, error) { return cutBits(a[0].Text(), a[1].Int(), a[2].Bool()) },
 		"bittoint4":        bitsToInt(32),
@@ -57,7 +67,8 @@ func eachBit(name string, f func(a, b byte) byte) MeteredFunc {
 	return func(m *meter.Meter, a []Value) (Value, error) {
 		x, y := a[0].Text(), a[1].Text()
 		if len(x) != len(y) {
-			return Value{}, sqlstate.Errorf(sqlstate.StringDataLengthMismatch, "cannot %s bit strings of different sizes", name)
+			return Value{}, sqlstate.Errorf(sqlstate.StringDataLengthMismatch,
+				"cannot %s bit strings of different sizes", name)
 		}
 		return text(fillBytes(m, len(x), func(i int) byte { return f(x[i], y[i]) }))
 	}
@@ -109,7 +120,8 @@ func fitBits(m *meter.Meter, s string, n int64, explicit bool) (Value, error) {
 		return text(s)
 	}
 	if !explicit {
-		return Value{}, sqlstate.Errorf(sqlstate.StringDataLengthMismatch, "bit string length %d does not match type bit(%d)", len(s), n)
+		return Value{}, sqlstate.Errorf(sqlstate.StringDataLengthMismatch,
+			"bit string length %d does not match type bit(%d)", len(s), n)
 	}
 	if n < int64(len(s)) {
 		return text(s[:n])
@@ -124,7 +136,8 @@ func cutBits(s string, n int64, explicit bool) (Value, error) {
 		return text(s)
 	}
 	if !explicit {
-		return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation, "bit string too long for type bit varying(%d)", n)
+		return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation,
+			"bit string too long for type bit varying(%d)", n)
 	}
 
 	return text(s[:n])

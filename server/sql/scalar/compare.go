@@ -49,7 +49,10 @@ func init() {
 	}
 
 	for name, test := range Tests {
-		addMetered(map[string]MeteredFunc{"record_" + name: recordComparison(test), "array_" + name: arrayComparison(test)})
+		addMetered(map[string]MeteredFunc{
+			"record_" + name: recordComparison(test),
+			"array_" + name:  arrayComparison(test),
+		})
 		addAnySize(map[string]Func{
 			"name" + name + "text": comparison(pgtypes.Text, test),
 			"text" + name + "name": comparison(pgtypes.Text, test),
@@ -59,8 +62,11 @@ func init() {
 		})
 	}
 
-	add(map[string]Func{"xideqint4": comparison(pgtypes.Int8, Tests["eq"]), "xidneqint4": comparison(pgtypes.Int8, Tests["ne"]), "xidneq": comparison(pgtypes.Oid, Tests["ne"]),
-		"xid8toxid": func(a []Value) (Value, error) { return pgtypes.NewInt(int64(uint32(a[0].Int()))), nil },
+	add(map[string]Func{
+		"xideqint4":  comparison(pgtypes.Int8, Tests["eq"]),
+		"xidneqint4": comparison(pgtypes.Int8, Tests["ne"]),
+		"xidneq":     comparison(pgtypes.Oid, Tests["ne"]),
+		"xid8toxid":  func(a []Value) (Value, error) { return pgtypes.NewInt(int64(uint32(a[0].Int()))), nil },
 	})
 }
 
@@ -111,7 +117,8 @@ func compareFields(m *meter.Meter, x, y *pgtypes.RecordValue) (order int, err er
 
 		switch a, b := x.Fields[i], y.Fields[i]; {
 		case x.Types[i] != y.Types[i]:
-			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot compare dissimilar column types %s and %s at record column %d",
+			err = sqlstate.Errorf(sqlstate.DatatypeMismatch,
+				"cannot compare dissimilar column types %s and %s at record column %d",
 				pgtypes.Format(x.Types[i]), pgtypes.Format(y.Types[i]), i+1)
 		case a.IsNull() && b.IsNull():
 		case a.IsNull():

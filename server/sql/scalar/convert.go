@@ -11,13 +11,20 @@ import (
 
 func init() {
 	addMetered(map[string]MeteredFunc{
-		"pg_convert":      func(m *meter.Meter, a []Value) (Value, error) { return convert(m, a[0], a[1].Text(), a[2].Text()) },
-		"pg_convert_to":   func(m *meter.Meter, a []Value) (Value, error) { return convert(m, a[0], "UTF8", a[1].Text()) },
-		"pg_convert_from": func(m *meter.Meter, a []Value) (Value, error) { return convert(m, a[0], a[1].Text(), "UTF8") },
+		"pg_convert": func(m *meter.Meter, a []Value) (Value, error) {
+			return convert(m, a[0], a[1].Text(), a[2].Text())
+		},
+		"pg_convert_to": func(m *meter.Meter, a []Value) (Value, error) {
+			return convert(m, a[0], "UTF8", a[1].Text())
+		},
+		"pg_convert_from": func(m *meter.Meter, a []Value) (Value, error) {
+			return convert(m, a[0], a[1].Text(), "UTF8")
+		},
 		"length_in_encoding": func(m *meter.Meter, a []Value) (Value, error) {
 			e := charset.Find(meter.Bounded(a[1].Text()))
 			if e == nil {
-				return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid encoding name \"%s\"", a[1].Text())
+				return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+					"invalid encoding name \"%s\"", a[1].Text())
 			}
 			text, err := recode(m, a[0].Text(), e, charset.UTF8)
 			return pgtypes.NewInt(int64(m.RuneCount(text))), err
@@ -34,7 +41,8 @@ func convert(m *meter.Meter, bytes Value, source, destination string) (Value, er
 	case from == nil:
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid source encoding name \"%s\"", source)
 	case to == nil:
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid destination encoding name \"%s\"", destination)
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"invalid destination encoding name \"%s\"", destination)
 	case !from.Plain() && !to.Plain() && from != to:
 		return Value{}, charset.NoConversion(from, to)
 	}

@@ -37,12 +37,20 @@ func init() {
 		"sql:interval_pl_timestamp/2": swap(plus(1, self)),
 		"timestamp_mi":                timestampDiff,
 		"time_mi_time":                func(a []Value) (Value, error) { return micros(a[0].Int() - a[1].Int()) },
-		"time_pl_interval":            func(a []Value) (Value, error) { return shiftTime(a[0], a[1].Interval().Micros) },
-		"time_mi_interval":            func(a []Value) (Value, error) { return shiftTime(a[0], -a[1].Interval().Micros) },
-		"sql:interval_pl_time/2":      func(a []Value) (Value, error) { return shiftTime(a[1], a[0].Interval().Micros) },
-		"datetime_timestamp":          func(a []Value) (Value, error) { return pgtypes.NewInt(Midnight(a[0]).Int() + a[1].Int()), nil },
-		"interval_pl":                 intervals(1),
-		"interval_mi":                 intervals(-1),
+		"time_pl_interval": func(a []Value) (Value, error) {
+			return shiftTime(a[0], a[1].Interval().Micros)
+		},
+		"time_mi_interval": func(a []Value) (Value, error) {
+			return shiftTime(a[0], -a[1].Interval().Micros)
+		},
+		"sql:interval_pl_time/2": func(a []Value) (Value, error) {
+			return shiftTime(a[1], a[0].Interval().Micros)
+		},
+		"datetime_timestamp": func(a []Value) (Value, error) {
+			return pgtypes.NewInt(Midnight(a[0]).Int() + a[1].Int()), nil
+		},
+		"interval_pl": intervals(1),
+		"interval_mi": intervals(-1),
 		"interval_um": func(a []Value) (Value, error) {
 			return intervals(-1)([]Value{pgtypes.NewInterval(pgtypes.IntervalValue{}), a[0]})
 		},
@@ -54,11 +62,13 @@ func init() {
 
 func init() {
 	add(map[string]Func{
-		"date_timestamp":    func(a []Value) (Value, error) { return dateInRange(Midnight(a[0])) },
-		"timestamp_date":    toDate,
-		"timestamp_time":    toTime,
-		"time_interval":     func(a []Value) (Value, error) { return micros(a[0].Int()) },
-		"interval_time":     func(a []Value) (Value, error) { return shiftTime(pgtypes.NewInt(0), a[0].Interval().Micros) },
+		"date_timestamp": func(a []Value) (Value, error) { return dateInRange(Midnight(a[0])) },
+		"timestamp_date": toDate,
+		"timestamp_time": toTime,
+		"time_interval":  func(a []Value) (Value, error) { return micros(a[0].Int()) },
+		"interval_time": func(a []Value) (Value, error) {
+			return shiftTime(pgtypes.NewInt(0), a[0].Interval().Micros)
+		},
 		"timestamp_scale":   rounding,
 		"timestamptz_scale": rounding,
 		"time_scale":        rounding,
@@ -142,7 +152,8 @@ func ShiftZoned(st *pgtypes.Style, t Value, i pgtypes.IntervalValue, sign int64)
 	}
 
 	if i.Months != 0 || i.Days != 0 {
-		local, err := shift(pgtypes.NewInt(st.ToLocal(t.Int())), pgtypes.IntervalValue{Months: i.Months, Days: i.Days}, sign)
+		local, err := shift(pgtypes.NewInt(st.ToLocal(t.Int())),
+			pgtypes.IntervalValue{Months: i.Months, Days: i.Days}, sign)
 		if err != nil {
 			return local, err
 		}
@@ -304,7 +315,11 @@ func age(a []Value) (Value, error) {
 		months--
 	}
 
-	return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: sign * us, Days: int32(sign * days), Months: int32(sign * months)}), nil
+	return pgtypes.NewInterval(pgtypes.IntervalValue{
+		Micros: sign * us,
+		Days:   int32(sign * days),
+		Months: int32(sign * months),
+	}), nil
 }
 
 func makeDate(a []Value) (Value, error) {
@@ -318,7 +333,8 @@ func makeDate(a []Value) (Value, error) {
 	}
 
 	if m < 1 || m > 12 || d < 1 || d > pgtypes.DaysInMonth(y, m) {
-		return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "date field value out of range: %d-%02d-%02d", a[0].Int(), a[1].Int(), a[2].Int())
+		return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "date field value out of range: %d-%02d-%02d",
+			a[0].Int(), a[1].Int(), a[2].Int())
 	}
 
 	return pgtypes.NewInt(pgtypes.DaysFromCivil(y, m, d)), nil

@@ -10,7 +10,9 @@ import (
 
 func init() {
 	add(map[string]Func{
-		"make_time":                 func(a []Value) (Value, error) { return makeTime(a[0].Int(), a[1].Int(), a[2].Float()) },
+		"make_time": func(a []Value) (Value, error) {
+			return makeTime(a[0].Int(), a[1].Int(), a[2].Float())
+		},
 		"make_timestamp":            func(a []Value) (Value, error) { return MakeTimestamp(a) },
 		"make_interval":             makeInterval,
 		"interval_justify_hours":    justify(false, true),
@@ -20,7 +22,9 @@ func init() {
 		"timestamptz_bin":           bin,
 		"float8_timestamptz":        fromEpoch,
 		"datetimetz_timestamptz":    dateAndTimetz,
-		"timetz_time":               func(a []Value) (Value, error) { return pgtypes.NewInt(a[0].Timetz().Micros), nil },
+		"timetz_time": func(a []Value) (Value, error) {
+			return pgtypes.NewInt(a[0].Timetz().Micros), nil
+		},
 		"timetz_scale": func(a []Value) (Value, error) {
 			t := a[0].Timetz()
 			v, err := rounding([]Value{pgtypes.NewInt(t.Micros), a[1]})
@@ -38,7 +42,9 @@ func init() {
 
 	for _, c := range compared {
 		addMetered(map[string]MeteredFunc{
-			c.prefix + "larger": extreme(c.typ, 1), c.prefix + "smaller": extreme(c.typ, -1), c.prefix + "cmp": order(c.typ),
+			c.prefix + "larger":  extreme(c.typ, 1),
+			c.prefix + "smaller": extreme(c.typ, -1),
+			c.prefix + "cmp":     order(c.typ),
 		})
 	}
 }
@@ -87,8 +93,10 @@ func timetzPart(exact bool) Func {
 func makeTime(h, m int64, sec float64) (Value, error) {
 	us := math.RoundToEven(sec * pgtypes.MicrosPerSecond)
 	total := h*pgtypes.MicrosPerHour + m*pgtypes.MicrosPerMinute + int64(us)
-	if h < 0 || h > 24 || m < 0 || m > 59 || math.IsNaN(sec) || us < 0 || us > 60*pgtypes.MicrosPerSecond || total > pgtypes.MicrosPerDay {
-		return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "time field value out of range: %d:%02d:%s", h, m, seconds(sec))
+	if h < 0 || h > 24 || m < 0 || m > 59 || math.IsNaN(sec) || us < 0 ||
+		us > 60*pgtypes.MicrosPerSecond || total > pgtypes.MicrosPerDay {
+		return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "time field value out of range: %d:%02d:%s",
+			h, m, seconds(sec))
 	}
 	return pgtypes.NewInt(total), nil
 }
@@ -199,7 +207,8 @@ func bin(a []Value) (Value, error) {
 
 	i := a[0].Interval()
 	if i.Months != 0 {
-		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "timestamps cannot be binned into intervals containing months or years")
+		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported,
+			"timestamps cannot be binned into intervals containing months or years")
 	}
 
 	stride, ok := addInt(int64(i.Days)*pgtypes.MicrosPerDay, i.Micros)

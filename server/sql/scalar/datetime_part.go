@@ -60,19 +60,24 @@ func split(typ pgtypes.OID, v Value) fields {
 }
 
 func unrecognized(unit string, typ pgtypes.OID) error {
-	return sqlstate.Errorf(sqlstate.InvalidParameterValue, `unit "%s" not recognized for type %s`, unit, pgtypes.Format(typ))
+	return sqlstate.Errorf(sqlstate.InvalidParameterValue, `unit "%s" not recognized for type %s`,
+		unit, pgtypes.Format(typ))
 }
 
 func notSupported(unit string, typ pgtypes.OID) error {
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, `unit "%s" not supported for type %s`, unit, pgtypes.Format(typ))
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, `unit "%s" not supported for type %s`,
+		unit, pgtypes.Format(typ))
 }
 
 // part returns the implementation of date_part, or of extract (whose result is numeric) if exact is set.
 func part(typ pgtypes.OID, exact bool) Func {
 	return func(a []Value) (Value, error) {
 		unit := strings.ToLower(a[0].Text())
-		if typ != pgtypes.Interval && typ != pgtypes.Time && ((typ == pgtypes.Date && (a[1].Int() == pgtypes.DateInfinity || a[1].Int() == pgtypes.DateNegInfinity)) || (typ != pgtypes.Date && Infinite(a[1]))) {
-			return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "extract from an infinite value is not supported")
+		if typ != pgtypes.Interval && typ != pgtypes.Time &&
+			((typ == pgtypes.Date && (a[1].Int() == pgtypes.DateInfinity || a[1].Int() == pgtypes.DateNegInfinity)) ||
+				(typ != pgtypes.Date && Infinite(a[1]))) {
+			return Value{}, sqlstate.New(sqlstate.FeatureNotSupported,
+				"extract from an infinite value is not supported")
 		}
 
 		n, scale, err := unitOf(strings.TrimSuffix(unit, "s"), unit, typ, a[1])

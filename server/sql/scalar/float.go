@@ -34,7 +34,9 @@ func init() {
 			"float" + t.name + "div": op(divFloat(single)),
 			"float" + t.name + "um":  func(a []Value) (Value, error) { return pgtypes.NewFloat(-a[0].Float()), nil },
 			"float" + t.name + "up":  same,
-			"float" + t.name + "abs": func(a []Value) (Value, error) { return pgtypes.NewFloat(math.Abs(a[0].Float())), nil },
+			"float" + t.name + "abs": func(a []Value) (Value, error) {
+				return pgtypes.NewFloat(math.Abs(a[0].Float())), nil
+			},
 		})
 	}
 }
@@ -62,7 +64,8 @@ func init() {
 		}),
 		"dsqrt": func(a []Value) (Value, error) {
 			if a[0].Float() < 0 {
-				return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "cannot take square root of a negative number")
+				return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc,
+					"cannot take square root of a negative number")
 			}
 			return pgtypes.NewFloat(math.Sqrt(a[0].Float())), nil
 		},
@@ -145,9 +148,11 @@ func dpow(a []Value) (Value, error) {
 	case math.IsNaN(x) || math.IsNaN(y):
 		return pgtypes.NewFloat(math.Pow(x, y)), nil
 	case x == 0 && y < 0:
-		return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "zero raised to a negative power is undefined")
+		return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc,
+			"zero raised to a negative power is undefined")
 	case x < 0 && math.Floor(y) != y:
-		return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "a negative number raised to a non-integer power yields a complex result")
+		return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc,
+			"a negative number raised to a non-integer power yields a complex result")
 	}
 
 	v := precise(math.Pow(x, y), func(c *apd.Context, r *apd.Decimal) bool {
@@ -188,7 +193,9 @@ func precise(approx float64, f func(*apd.Context, *apd.Decimal) bool) float64 {
 	return v
 }
 
-func decimalFunc(x float64, f func(*apd.Context, *apd.Decimal, *apd.Decimal) (apd.Condition, error)) func(*apd.Context, *apd.Decimal) bool {
+func decimalFunc(
+	x float64, f func(*apd.Context, *apd.Decimal, *apd.Decimal) (apd.Condition, error),
+) func(*apd.Context, *apd.Decimal) bool {
 	return func(c *apd.Context, r *apd.Decimal) bool {
 		d := decimalOf(x)
 		if d == nil {
@@ -214,13 +221,16 @@ func decimalOf(x float64) *apd.Decimal {
 	return d
 }
 
-func logarithm(f func(float64) float64, exact func(*apd.Context, *apd.Decimal, *apd.Decimal) (apd.Condition, error)) Func {
+func logarithm(
+	f func(float64) float64, exact func(*apd.Context, *apd.Decimal, *apd.Decimal) (apd.Condition, error),
+) Func {
 	return func(a []Value) (Value, error) {
 		switch x := a[0].Float(); {
 		case x == 0:
 			return Value{}, sqlstate.New(sqlstate.InvalidArgumentForLogarithm, "cannot take logarithm of zero")
 		case x < 0:
-			return Value{}, sqlstate.New(sqlstate.InvalidArgumentForLogarithm, "cannot take logarithm of a negative number")
+			return Value{}, sqlstate.New(sqlstate.InvalidArgumentForLogarithm,
+				"cannot take logarithm of a negative number")
 		default:
 			return pgtypes.NewFloat(precise(f(x), decimalFunc(x, exact))), nil
 		}

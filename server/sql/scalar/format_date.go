@@ -11,8 +11,12 @@ import (
 
 func init() {
 	addMetered(map[string]MeteredFunc{
-		"timestamp_to_char": func(m *meter.Meter, a []Value) (Value, error) { return FormatTime(m, a[0], a[1].Text(), 0, "", false) },
-		"interval_to_char":  func(m *meter.Meter, a []Value) (Value, error) { return formatInterval(m, a[0].Interval(), a[1].Text()) },
+		"timestamp_to_char": func(m *meter.Meter, a []Value) (Value, error) {
+			return FormatTime(m, a[0], a[1].Text(), 0, "", false)
+		},
+		"interval_to_char": func(m *meter.Meter, a []Value) (Value, error) {
+			return formatInterval(m, a[0].Interval(), a[1].Text())
+		},
 	})
 }
 
@@ -102,7 +106,8 @@ func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 		case "D", "ID", "TZ", "TZH", "TZM", "OF":
 			return "", false, notOfIntervals
 		case "IYYY", "IYY", "IY", "I", "IDDD", "IW":
-			return "", false, sqlstate.Errorf(sqlstate.FeatureNotSupported, `formatting field "%s" is not supported for an interval`, n.key).
+			return "", false, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				`formatting field "%s" is not supported for an interval`, n.key).
 				WithHint("Intervals are not tied to specific calendar dates.")
 		case "Q":
 			if p.m == 0 {

@@ -32,7 +32,8 @@ func init() {
 	})
 }
 
-var numberKeys = strings.Fields(", . 0 9 B C D EEEE FM G L MI PL PR RN SG SP S TH V b c d eeee fm g l mi pl pr rn sg sp s th v")
+var numberKeys = strings.Fields(
+	", . 0 9 B C D EEEE FM G L MI PL PR RN SG SP S TH V b c d eeee fm g l mi pl pr rn sg sp s th v")
 
 // numberFormat holds the properties of a whole number format (NUMDesc).
 type numberFormat struct {
@@ -181,7 +182,8 @@ func formatInteger(m *meter.Meter, n int64, format string, bits int) (Value, err
 	if f.multi > 0 && !f.roman {
 		factor := pgtypes.Pow10(min(f.multi, 20))
 		product := new(big.Int).Mul(big.NewInt(n), factor)
-		if factor.BitLen() >= bits || !product.IsInt64() || (bits == 32 && product.Int64() != int64(int32(product.Int64()))) {
+		if factor.BitLen() >= bits || !product.IsInt64() ||
+			(bits == 32 && product.Int64() != int64(int32(product.Int64()))) {
 			return Value{}, outOfRange(map[int]string{32: "integer", 64: "bigint"}[bits])
 		}
 	}
@@ -214,11 +216,13 @@ func formatFloat(m *meter.Meter, x float64, format string, bits int) (Value, err
 			return f.overflow(" ", f.post+4)
 		case f.eeee:
 			places := min(f.post, maxFloatPlaces)
-			return strings.Replace(strconv.FormatFloat(x, 'e', places, 64), "e", strings.Repeat("0", f.post-places)+"e", 1)
+			return strings.Replace(strconv.FormatFloat(x, 'e', places, 64), "e",
+				strings.Repeat("0", f.post-places)+"e", 1)
 		}
 
 		write := func(x float64, places int) string {
-			return strings.Replace(strings.TrimPrefix(strconv.FormatFloat(x, 'f', places, 64), "+"), "Inf", "Infinity", 1)
+			return strings.Replace(strings.TrimPrefix(strconv.FormatFloat(x, 'f', places, 64), "+"),
+				"Inf", "Infinity", 1)
 		}
 
 		whole := len(write(math.Abs(x), 0))

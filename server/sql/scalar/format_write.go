@@ -193,7 +193,8 @@ func (w *numberWriter) digit(key string) {
 	}
 
 	w.inNumber = false
-	if !w.signDone && (w.current >= w.spaces || (f.zero && w.zeroStart == w.current)) && (!w.leadingZero() || w.lastIsPoint()) {
+	if !w.signDone && (w.current >= w.spaces || (f.zero && w.zeroStart == w.current)) &&
+		(!w.leadingZero() || w.lastIsPoint()) {
 		w.writeSign()
 	}
 

@@ -38,7 +38,8 @@ var RangeTests = map[string]Func{
 }
 
 func badOffset() (Value, error) {
-	return Value{}, sqlstate.New(sqlstate.InvalidPrecedingOrFollowing, "invalid preceding or following size in window function")
+	return Value{}, sqlstate.New(sqlstate.InvalidPrecedingOrFollowing,
+		"invalid preceding or following size in window function")
 }
 
 // onSide returns the result of in_range. order is the result of comparing the value with the bound.
@@ -105,7 +106,8 @@ func inRangeNumeric(a []Value) (Value, error) {
 }
 
 func inRangeTimestamp(a []Value) (Value, error) {
-	return InRangeByInterval(a, pgtypes.Timestamp, Functions["timestamp_pl_interval"], Functions["timestamp_mi_interval"])
+	return InRangeByInterval(a, pgtypes.Timestamp, Functions["timestamp_pl_interval"],
+		Functions["timestamp_mi_interval"])
 }
 
 // InRangeByInterval implements in_range for a type whose offsets are intervals.

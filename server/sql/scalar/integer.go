@@ -36,12 +36,22 @@ func init() {
 			"int" + t.name + "um":  func(a []Value) (Value, error) { return fit(subInt(0, a[0].Int()))(n) },
 			"int" + t.name + "up":  same,
 			"int" + t.name + "abs": func(a []Value) (Value, error) { return absInt(a[0].Int(), n) },
-			"int" + t.name + "and": func(a []Value) (Value, error) { return pgtypes.NewInt(a[0].Int() & a[1].Int()), nil },
-			"int" + t.name + "or":  func(a []Value) (Value, error) { return pgtypes.NewInt(a[0].Int() | a[1].Int()), nil },
-			"int" + t.name + "xor": func(a []Value) (Value, error) { return pgtypes.NewInt(a[0].Int() ^ a[1].Int()), nil },
+			"int" + t.name + "and": func(a []Value) (Value, error) {
+				return pgtypes.NewInt(a[0].Int() & a[1].Int()), nil
+			},
+			"int" + t.name + "or": func(a []Value) (Value, error) {
+				return pgtypes.NewInt(a[0].Int() | a[1].Int()), nil
+			},
+			"int" + t.name + "xor": func(a []Value) (Value, error) {
+				return pgtypes.NewInt(a[0].Int() ^ a[1].Int()), nil
+			},
 			"int" + t.name + "not": func(a []Value) (Value, error) { return pgtypes.NewInt(^a[0].Int()), nil },
-			"int" + t.name + "shl": func(a []Value) (Value, error) { return pgtypes.NewInt(shiftLeft(a[0].Int(), a[1].Int(), n)), nil },
-			"int" + t.name + "shr": func(a []Value) (Value, error) { return pgtypes.NewInt(shiftRight(a[0].Int(), a[1].Int(), n)), nil },
+			"int" + t.name + "shl": func(a []Value) (Value, error) {
+				return pgtypes.NewInt(shiftLeft(a[0].Int(), a[1].Int(), n)), nil
+			},
+			"int" + t.name + "shr": func(a []Value) (Value, error) {
+				return pgtypes.NewInt(shiftRight(a[0].Int(), a[1].Int(), n)), nil
+			},
 			"int" + t.name + "gcd": func(a []Value) (Value, error) { return gcdInt(a[0].Int(), a[1].Int(), n) },
 			"int" + t.name + "lcm": func(a []Value) (Value, error) { return lcmInt(a[0].Int(), a[1].Int(), n) },
 		})

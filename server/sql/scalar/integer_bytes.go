@@ -12,9 +12,16 @@ import (
 // These functions of PostgreSQL 17 and 18 convert between integers, digits and bytes.
 func init() {
 	add(map[string]Func{
-		"to_bin32": inBase(2, 32), "to_bin64": inBase(2, 64), "to_oct32": inBase(8, 32), "to_oct64": inBase(8, 64),
-		"int2_bytea": integerToBytes(2), "int4_bytea": integerToBytes(4), "int8_bytea": integerToBytes(8),
-		"bytea_int2": bytesToInteger(2, "smallint"), "bytea_int4": bytesToInteger(4, "integer"), "bytea_int8": bytesToInteger(8, "bigint"),
+		"to_bin32":   inBase(2, 32),
+		"to_bin64":   inBase(2, 64),
+		"to_oct32":   inBase(8, 32),
+		"to_oct64":   inBase(8, 64),
+		"int2_bytea": integerToBytes(2),
+		"int4_bytea": integerToBytes(4),
+		"int8_bytea": integerToBytes(8),
+		"bytea_int2": bytesToInteger(2, "smallint"),
+		"bytea_int4": bytesToInteger(4, "integer"),
+		"bytea_int8": bytesToInteger(8, "bigint"),
 	})
 
 	addMetered(map[string]MeteredFunc{

@@ -78,7 +78,8 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 					if i >= len(s) && star < 0 {
 						return false, nil
 					}
-					return false, sqlstate.New(sqlstate.InvalidEscapeSequence, "LIKE pattern must not end with escape character")
+					return false, sqlstate.New(sqlstate.InvalidEscapeSequence,
+						"LIKE pattern must not end with escape character")
 				}
 
 				if i < len(s) && s[i] == p[j+1] {

@@ -15,7 +15,9 @@ import (
 func TestLogarithmsAgree(t *testing.T) {
 	const digits = 60
 	ctx := apd.BaseContext.WithPrecision(digits + 20)
-	for _, text := range []string{"1", "2", "10", "0.7", "1.4142", "0.0001", "123456789.987654321", "1.0000000001", "0.99999", "5000"} {
+	for _, text := range []string{
+		"1", "2", "10", "0.7", "1.4142", "0.0001", "123456789.987654321", "1.0000000001", "0.99999", "5000",
+	} {
 		d, _, err := apd.NewFromString(text)
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +53,9 @@ func TestLogarithmsAgree(t *testing.T) {
 // TestLogarithmsOfTinyNumbers computes results with a thousand digits, which a slow algorithm needs minutes for.
 func TestLogarithmsOfTinyNumbers(t *testing.T) {
 	tiny := pgtypes.NumericFromBig(big.NewInt(1), maxScale)
-	for name, f := range map[string]func(*meter.Meter, *apd.Decimal) (*apd.Decimal, error){"ln": lnNumeric, "exp": expNumeric} {
+	for name, f := range map[string]func(*meter.Meter, *apd.Decimal) (*apd.Decimal, error){
+		"ln": lnNumeric, "exp": expNumeric,
+	} {
 		if got, err := f(nil, tiny); err != nil || pgtypes.NumericScale(got) != maxScale {
 			t.Errorf("%s: %v %v", name, got, err)
 		}

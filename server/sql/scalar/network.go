@@ -57,10 +57,12 @@ func init() {
 			i := a[0].Inet()
 			return bitwise(i.Addr, i.Addr, i.Bits, func(a, _ byte) byte { return ^a })
 		},
-		"inetand":     bitwiseInet("AND", func(a, b byte) byte { return a & b }),
-		"inetor":      bitwiseInet("OR", func(a, b byte) byte { return a | b }),
-		"inetpl":      func(a []Value) (Value, error) { return moveInet(a[0].Inet(), big.NewInt(a[1].Int())) },
-		"inetmi_int8": func(a []Value) (Value, error) { return moveInet(a[0].Inet(), new(big.Int).Neg(big.NewInt(a[1].Int()))) },
+		"inetand": bitwiseInet("AND", func(a, b byte) byte { return a & b }),
+		"inetor":  bitwiseInet("OR", func(a, b byte) byte { return a | b }),
+		"inetpl":  func(a []Value) (Value, error) { return moveInet(a[0].Inet(), big.NewInt(a[1].Int())) },
+		"inetmi_int8": func(a []Value) (Value, error) {
+			return moveInet(a[0].Inet(), new(big.Int).Neg(big.NewInt(a[1].Int())))
+		},
 		"inetmi": func(a []Value) (Value, error) {
 			x, y := a[0].Inet(), a[1].Inet()
 			if len(x.Addr) != len(y.Addr) {

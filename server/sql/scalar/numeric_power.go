@@ -65,7 +65,8 @@ func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 	case a.IsZero() && b.Negative:
 		return nil, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "zero raised to a negative power is undefined")
 	case !integral && a.Negative:
-		return nil, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "a negative number raised to a non-integer power yields a complex result")
+		return nil, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc,
+			"a negative number raised to a non-integer power yields a complex result")
 	case a.Form != apd.Finite || b.Form != apd.Finite:
 		return powerInfinite(a, b), nil
 	}
@@ -153,7 +154,8 @@ func approxLog10(a *apd.Decimal) float64 {
 func compute(scale int, weight float64, f func(bits uint) *big.Float) (*apd.Decimal, error) {
 	digits := scale + int(math.Abs(weight)) + 20
 	if digits > maxWork {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "numeric results with this many digits are not supported")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported,
+			"numeric results with this many digits are not supported")
 	}
 
 	bits := uint(float64(digits)*math.Log2(10)) + 1

@@ -15,7 +15,8 @@ func init() { addMetered(map[string]MeteredFunc{"parse_ident": parseIdent}) }
 func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 	var names []Value
 	bad := func(detail string) (Value, error) {
-		e := sqlstate.Errorf(sqlstate.InvalidParameterValue, `string is not a valid identifier: "%s"`, meter.Excerpt(a[0].Text()))
+		e := sqlstate.Errorf(sqlstate.InvalidParameterValue, `string is not a valid identifier: "%s"`,
+			meter.Excerpt(a[0].Text()))
 		if detail != "" {
 			e = e.WithDetail("%s", detail)
 		}

@@ -55,7 +55,9 @@ func init() {
 			}
 			return pgtypes.NewBytes(digest(m, hmac.New(h, []byte(meter.Bounded(a[1].Text()))), a[0].Text())), nil
 		},
-		"pg_crypt": func(m *meter.Meter, a []Value) (Value, error) { return cryptPassword(m, a[0].Text(), a[1].Text()) },
+		"pg_crypt": func(m *meter.Meter, a []Value) (Value, error) {
+			return cryptPassword(m, a[0].Text(), a[1].Text())
+		},
 	})
 }
 
@@ -86,10 +88,18 @@ func digest(m *meter.Meter, h hash.Hash, s string) []byte {
 
 // digests maps OpenSSL's algorithm names to hash functions.
 var digests = map[string]func() hash.Hash{
-	"md5": md5.New, "sha1": sha1.New, "sha224": sha256.New224, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New,
-	"sha512-224": sha512.New512_224, "sha512-256": sha512.New512_256,
-	"sha3-224": func() hash.Hash { return sha3.New224() }, "sha3-256": func() hash.Hash { return sha3.New256() },
-	"sha3-384": func() hash.Hash { return sha3.New384() }, "sha3-512": func() hash.Hash { return sha3.New512() },
+	"md5":        md5.New,
+	"sha1":       sha1.New,
+	"sha224":     sha256.New224,
+	"sha256":     sha256.New,
+	"sha384":     sha512.New384,
+	"sha512":     sha512.New,
+	"sha512-224": sha512.New512_224,
+	"sha512-256": sha512.New512_256,
+	"sha3-224":   func() hash.Hash { return sha3.New224() },
+	"sha3-256":   func() hash.Hash { return sha3.New256() },
+	"sha3-384":   func() hash.Hash { return sha3.New384() },
+	"sha3-512":   func() hash.Hash { return sha3.New512() },
 }
 
 // otherDigests lists the algorithms that PostgreSQL supports but seqd does not.
@@ -156,7 +166,8 @@ func newSalt(kind string, rounds int64) (Value, error) {
 }
 
 func noDES() error {
-	return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support DES password hashes").WithHint("Use gen_salt('bf').")
+	return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support DES password hashes").
+		WithHint("Use gen_salt('bf').")
 }
 
 // cryptPassword is crypt. The setting is a salt, or a hash that begins with it.
@@ -167,7 +178,8 @@ func cryptPassword(m *meter.Meter, password, setting string) (Value, error) {
 		return Value{}, invalid
 	case strings.HasPrefix(setting, "$1$"):
 		if len(password) > maxMD5Password {
-			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "password is too long for the MD5 algorithm").
+			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+				"password is too long for the MD5 algorithm").
 				WithHint("Use a password of at most %d bytes.", maxMD5Password)
 		}
 		m.Tick(meter.ChunkSize)

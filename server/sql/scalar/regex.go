@@ -28,13 +28,25 @@ func init() {
 	}
 
 	addMetered(map[string]MeteredFunc{
-		"textregexsubstr":                regexSubstr,
-		"textregexreplace_noopt":         func(m *meter.Meter, a []Value) (Value, error) { return regexReplace(m, a, "") },
-		"textregexreplace":               func(m *meter.Meter, a []Value) (Value, error) { return regexReplace(m, a, a[3].Text()) },
-		"regexp_match_no_flags":          func(m *meter.Meter, a []Value) (Value, error) { return regexMatch(m, a, "") },
-		"regexp_match":                   func(m *meter.Meter, a []Value) (Value, error) { return regexMatch(m, a, a[2].Text()) },
-		"regexp_split_to_array_no_flags": func(m *meter.Meter, a []Value) (Value, error) { return regexSplit(m, a, "") },
-		"regexp_split_to_array":          func(m *meter.Meter, a []Value) (Value, error) { return regexSplit(m, a, a[2].Text()) },
+		"textregexsubstr": regexSubstr,
+		"textregexreplace_noopt": func(m *meter.Meter, a []Value) (Value, error) {
+			return regexReplace(m, a, "")
+		},
+		"textregexreplace": func(m *meter.Meter, a []Value) (Value, error) {
+			return regexReplace(m, a, a[3].Text())
+		},
+		"regexp_match_no_flags": func(m *meter.Meter, a []Value) (Value, error) {
+			return regexMatch(m, a, "")
+		},
+		"regexp_match": func(m *meter.Meter, a []Value) (Value, error) {
+			return regexMatch(m, a, a[2].Text())
+		},
+		"regexp_split_to_array_no_flags": func(m *meter.Meter, a []Value) (Value, error) {
+			return regexSplit(m, a, "")
+		},
+		"regexp_split_to_array": func(m *meter.Meter, a []Value) (Value, error) {
+			return regexSplit(m, a, a[2].Text())
+		},
 	})
 
 	add(map[string]Func{
@@ -87,7 +99,8 @@ func regexFlags(flags string) (global bool, o regexOptions, err error) {
 		if f == 'g' {
 			global = true
 		} else if !o.set(f) {
-			return false, o, sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid regular expression option: "%c"`, f)
+			return false, o, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+				`invalid regular expression option: "%c"`, f)
 		}
 	}
 

@@ -128,7 +128,9 @@ func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err err
 
 // isRejected reports whether err is about the pattern, as opposed to a cancellation or a lack of memory.
 func isRejected(err error) bool {
-	return err != nil && (sqlstate.CodeOf(err) == sqlstate.InvalidRegularExpression || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported)
+	return err != nil &&
+		(sqlstate.CodeOf(err) == sqlstate.InvalidRegularExpression ||
+			sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported)
 }
 
 // regexCompiler builds the program from its end to its beginning.

@@ -144,7 +144,8 @@ func (n *regexNode) noteSolid() {
 	case opAlternate:
 		n.solid = !slices.ContainsFunc(n.parts, func(part *regexNode) bool { return !part.solid })
 	default:
-		n.solid = (n.op != opRepeat || n.min > 0) && slices.ContainsFunc(n.parts, func(part *regexNode) bool { return part.solid })
+		n.solid = (n.op != opRepeat || n.min > 0) &&
+			slices.ContainsFunc(n.parts, func(part *regexNode) bool { return part.solid })
 	}
 }
 

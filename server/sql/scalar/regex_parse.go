@@ -279,7 +279,13 @@ func (p *regexParser) piece() *regexNode {
 	}
 
 	// Only the last repetition captures.
-	before := &regexNode{op: opRepeat, traits: n.traits & preference, min: n.min - 1, max: max(n.max-1, -1), parts: n.parts}
+	before := &regexNode{
+		op:     opRepeat,
+		traits: n.traits & preference,
+		min:    n.min - 1,
+		max:    max(n.max-1, -1),
+		parts:  n.parts,
+	}
 	return &regexNode{op: opConcat, traits: n.traits, parts: []*regexNode{before, atom}}
 }
 

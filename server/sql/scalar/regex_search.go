@@ -223,7 +223,8 @@ func (x *matcher) ends(entry, exit int32, from, limit int, yield func(end int) b
 	}
 
 	x.restart()
-	for position, found := from, x.follow(thread{entry, from}, exit, from); (!found || yield(position)) && position < limit && len(x.next) > 0; {
+	for position, found := from, x.follow(thread{entry, from}, exit, from); (!found || yield(position)) &&
+		position < limit && len(x.next) > 0; {
 		var start int
 		position, start = x.advance(exit, position)
 		found = start >= 0

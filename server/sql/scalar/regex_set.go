@@ -52,7 +52,8 @@ func (set charClass) has(c rune, all bool) bool {
 func (set charClass) test(c rune) bool {
 	switch set {
 	case classAlpha:
-		return unicode.IsLetter(c) || (c >= utf8.RuneSelf && unicode.In(c, unicode.Nl, unicode.Nd, unicode.Other_Alphabetic))
+		return unicode.IsLetter(c) ||
+			(c >= utf8.RuneSelf && unicode.In(c, unicode.Nl, unicode.Nd, unicode.Other_Alphabetic))
 	case classUpper:
 		return unicode.IsUpper(c) || unicode.ToLower(c) != c
 	case classLower:
@@ -130,7 +131,8 @@ func (s *charSet) test(c rune) bool {
 	all = all || s.options.goSyntax
 	if s.options.fold && (all || c < utf8.RuneSelf) {
 		for other := unicode.SimpleFold(c); other != c && !found; other = unicode.SimpleFold(other) {
-			found = (all || other < utf8.RuneSelf) && (unicode.ToLower(other) == c || unicode.ToUpper(other) == c) && s.lists(other)
+			found = (all || other < utf8.RuneSelf) && (unicode.ToLower(other) == c || unicode.ToUpper(other) == c) &&
+				s.lists(other)
 		}
 	}
 
@@ -186,7 +188,8 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 	}
 
 	c = p.next()
-	if c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || (p.goSyntax && !goElement.MatchString(p.rest)) {
+	if c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 ||
+		(p.goSyntax && !goElement.MatchString(p.rest)) {
 		return c, true
 	}
 
@@ -216,7 +219,9 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 }
 
 var (
-	charEscapes  = map[rune]rune{'a': '\a', 'b': '\b', 'B': '\\', 'e': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
+	charEscapes = map[rune]rune{
+		'a': '\a', 'b': '\b', 'B': '\\', 'e': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v',
+	}
 	classEscapes = map[rune]charClass{'d': classDigit, 's': classSpace, 'w': classWord}
 )
 

@@ -42,8 +42,10 @@ func FuzzRegex(f *testing.F) {
 	}
 
 	for _, pattern := range []string{
-		`(a|ab)(c|bcd)*(d*)`, `\D*.*?(\d+)`, `(?in)^(É+?)|\m(\w){2,3}\M$`, `(?x) ( a | ) * # c`, `***=a(`, `((a*)+|b){0,2}?`,
-		`[^[:alpha:][.-.][=a=]\S]\x41\u00e9\101\cA`, `(?#c)[[:<:]](\y|\Y)*`, `(a)\1`, `(?=a)`, `a{3,2}`, `[b-a`, `(a?){40}b`,
+		`(a|ab)(c|bcd)*(d*)`, `\D*.*?(\d+)`, `(?in)^(É+?)|\m(\w){2,3}\M$`,
+		`(?x) ( a | ) * # c`, `***=a(`, `((a*)+|b){0,2}?`,
+		`[^[:alpha:][.-.][=a=]\S]\x41\u00e9\101\cA`, `(?#c)[[:<:]](\y|\Y)*`, `(a)\1`,
+		`(?=a)`, `a{3,2}`, `[b-a`, `(a?){40}b`,
 		unicodePrefix + `(?i)(\w)[[:upper:]]`, `(?P<n>\pL{1,300}?)(?i:[\w-.[:^alpha:]]\x{e9})*\Q(\E\b+\z`,
 	} {
 		f.Add(pattern, "abcd éÉ\naab-42")
@@ -58,7 +60,8 @@ func FuzzRegex(f *testing.F) {
 
 // TestRandomRegexes runs checkRegex on well-formed patterns, which mutation rarely produces.
 func TestRandomRegexes(t *testing.T) {
-	for pattern, text := range randomRegexes([]string{"^", "$", `\y`}, []string{"("}, []string{"a", "b", "é", ".", "[ab]"}) {
+	for pattern, text := range randomRegexes([]string{"^", "$", `\y`}, []string{"("},
+		[]string{"a", "b", "é", ".", "[ab]"}) {
 		checkRegex(t, pattern, text)
 	}
 }
@@ -68,7 +71,8 @@ func TestRandomRegexes(t *testing.T) {
 func TestGoSyntax(t *testing.T) {
 	assertions := []string{"^", "$", `\z`, "^?", "(?i)", "(?m)", "(?-s)", "(?-i)", "(?U)"}
 	groups := []string{"(", "(", "(?:", "(?P<n>", "(?i:", "(?m-s:"}
-	atoms := []string{"a", "a", "b", "A", "É", ".", "[ab]", `\pL`, `\p{Lu}`, `\P{Ll}`, `[^\p{^Latin}b]`, `\p{Any}`, `[\w-.]`, "[a-b-é]",
+	atoms := []string{"a", "a", "b", "A", "É", ".", "[ab]", `\pL`, `\p{Lu}`, `\P{Ll}`,
+		`[^\p{^Latin}b]`, `\p{Any}`, `[\w-.]`, "[a-b-é]",
 		"[[:^lower:]]", "[[.a]", `\x{e9}`, `\x61`, `\Qa.\E`, `\Qab\E`, "a{1,x"}
 	for pattern, text := range randomRegexes(assertions, groups, atoms) {
 		pattern = `(?P<go>)` + pattern

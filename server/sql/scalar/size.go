@@ -13,7 +13,9 @@ import (
 
 func init() {
 	add(map[string]Func{
-		"pg_size_pretty":         func(a []Value) (Value, error) { return text(prettySize(big.NewInt(a[0].Int()), "")) },
+		"pg_size_pretty": func(a []Value) (Value, error) {
+			return text(prettySize(big.NewInt(a[0].Int()), ""))
+		},
 		"pg_size_pretty_numeric": sizePrettyNumeric,
 		"pg_size_bytes":          sizeBytes,
 	})
@@ -25,8 +27,14 @@ var sizeUnits = []struct {
 	limit int64
 	round bool
 	bits  uint
-}{{"bytes", 10 * 1024, false, 0}, {"kB", 20*1024 - 1, true, 10}, {"MB", 20*1024 - 1, true, 20}, {"GB", 20*1024 - 1, true, 30},
-	{"TB", 20*1024 - 1, true, 40}, {"PB", 20*1024 - 1, true, 50}}
+}{
+	{"bytes", 10 * 1024, false, 0},
+	{"kB", 20*1024 - 1, true, 10},
+	{"MB", 20*1024 - 1, true, 20},
+	{"GB", 20*1024 - 1, true, 30},
+	{"TB", 20*1024 - 1, true, 40},
+	{"PB", 20*1024 - 1, true, 50},
+}
 
 // prettySize implements the loop of pg_size_pretty. When it scales the size down, it keeps one extra bit for rounding.
 func prettySize(size *big.Int, fraction string) string {
@@ -96,7 +104,8 @@ func sizeBytes(a []Value) (Value, error) {
 
 	unit := strings.TrimSpace(s[i:])
 	for _, u := range sizeUnits {
-		if (unit == "" && u.bits == 0) || strings.EqualFold(unit, u.name) || (u.bits == 0 && strings.EqualFold(unit, "b")) {
+		if (unit == "" && u.bits == 0) || strings.EqualFold(unit, u.name) ||
+			(u.bits == 0 && strings.EqualFold(unit, "b")) {
 			n.Mul(n, new(big.Rat).SetInt(new(big.Int).Lsh(big.NewInt(1), u.bits)))
 			whole := new(big.Int).Quo(n.Num(), n.Denom())
 			if !whole.IsInt64() {
@@ -107,5 +116,6 @@ func sizeBytes(a []Value) (Value, error) {
 		}
 	}
 
-	return Value{}, invalid.WithDetail(`Invalid size unit: "%s".`, unit).WithHint(`Valid units are "bytes", "B", "kB", "MB", "GB", "TB", and "PB".`)
+	return Value{}, invalid.WithDetail(`Invalid size unit: "%s".`, unit).
+		WithHint(`Valid units are "bytes", "B", "kB", "MB", "GB", "TB", and "PB".`)
 }

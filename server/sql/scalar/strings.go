@@ -43,22 +43,34 @@ func init() {
 		"rtrim": func(m *meter.Meter, a []Value) (Value, error) {
 			return text(trim(m, a[0].Text(), a[1].Text(), false, true))
 		},
-		"btrim1":       func(m *meter.Meter, a []Value) (Value, error) { return text(trim(m, a[0].Text(), " ", true, true)) },
-		"ltrim1":       func(m *meter.Meter, a []Value) (Value, error) { return text(trim(m, a[0].Text(), " ", true, false)) },
+		"btrim1": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(trim(m, a[0].Text(), " ", true, true))
+		},
+		"ltrim1": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(trim(m, a[0].Text(), " ", true, false))
+		},
 		"rtrim1":       func(m *meter.Meter, a []Value) (Value, error) { return text(m.TrimPadding(a[0].Text())) },
 		"replace_text": replaceText,
 		"text_reverse": func(m *meter.Meter, a []Value) (Value, error) { return text(reverse(m, a[0].Text())) },
 		"textpos":      textPos,
-		"text_left":    func(m *meter.Meter, a []Value) (Value, error) { return text(left(m, a[0].Text(), a[1].Int())) },
-		"text_right":   func(m *meter.Meter, a []Value) (Value, error) { return text(right(m, a[0].Text(), a[1].Int())) },
+		"text_left": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(left(m, a[0].Text(), a[1].Int()))
+		},
+		"text_right": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(right(m, a[0].Text(), a[1].Int()))
+		},
 		"lpad": func(m *meter.Meter, a []Value) (Value, error) {
 			return pad(m, a[0].Text(), a[1].Int(), a[2].Text(), true)
 		},
 		"rpad": func(m *meter.Meter, a []Value) (Value, error) {
 			return pad(m, a[0].Text(), a[1].Int(), a[2].Text(), false)
 		},
-		"sql:lpad/2": func(m *meter.Meter, a []Value) (Value, error) { return pad(m, a[0].Text(), a[1].Int(), " ", true) },
-		"sql:rpad/2": func(m *meter.Meter, a []Value) (Value, error) { return pad(m, a[0].Text(), a[1].Int(), " ", false) },
+		"sql:lpad/2": func(m *meter.Meter, a []Value) (Value, error) {
+			return pad(m, a[0].Text(), a[1].Int(), " ", true)
+		},
+		"sql:rpad/2": func(m *meter.Meter, a []Value) (Value, error) {
+			return pad(m, a[0].Text(), a[1].Int(), " ", false)
+		},
 		"repeat":     repeat,
 		"split_part": splitPart,
 	})
@@ -77,9 +89,11 @@ func init() {
 			return integer(int(r))
 		},
 		"name_text": same, "char_text": same, "name_bpchar": same, "char_bpchar": same,
-		"text_name":   func(a []Value) (Value, error) { return text(pgtypes.ClipName(a[0].Text())) },
-		"bpchar_name": func(a []Value) (Value, error) { return text(strings.TrimRight(pgtypes.ClipName(a[0].Text()), " ")) },
-		"text_char":   func(a []Value) (Value, error) { return pgtypes.ParseText(pgtypes.Char, a[0].Text()) },
+		"text_name": func(a []Value) (Value, error) { return text(pgtypes.ClipName(a[0].Text())) },
+		"bpchar_name": func(a []Value) (Value, error) {
+			return text(strings.TrimRight(pgtypes.ClipName(a[0].Text()), " "))
+		},
+		"text_char": func(a []Value) (Value, error) { return pgtypes.ParseText(pgtypes.Char, a[0].Text()) },
 	})
 
 	add(map[string]Func{
@@ -387,9 +401,11 @@ func chr(a []Value) (Value, error) {
 	case n == 0:
 		return Value{}, sqlstate.New(sqlstate.ProgramLimitExceeded, "null character not permitted")
 	case n > unicode.MaxRune:
-		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "requested character too large for encoding: %d", n)
+		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"requested character too large for encoding: %d", n)
 	case n >= 0xD800 && n < 0xE000:
-		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "requested character not valid for encoding: %d", n)
+		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"requested character not valid for encoding: %d", n)
 	}
 
 	return text(string(rune(n)))
@@ -490,7 +506,8 @@ func lengthCoercion(m *meter.Meter, a []Value, blankPadded bool) (Value, error) 
 			if blankPadded {
 				name = "character"
 			}
-			return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation, "value too long for type %s(%d)", name, n)
+			return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation,
+				"value too long for type %s(%d)", name, n)
 		}
 
 		return text(cut(m, s, 0, n))

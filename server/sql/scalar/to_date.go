@@ -217,7 +217,8 @@ func (r *timeReader) field(nodes []formatNode, i int, upper string) error {
 	n := nodes[i]
 	switch upper {
 	case "TZ", "OF":
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, `formatting field "%s" is only supported in to_char`, n.key)
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			`formatting field "%s" is only supported in to_char`, n.key)
 	case "TZH", "TZM":
 		return r.zone(nodes, i, upper)
 	case "Y,YYY":
@@ -369,7 +370,8 @@ func (r *timeReader) integer(nodes []formatNode, i, width int, to *int64) (int, 
 	if used > 0 {
 		var err error
 		if v, err = strconv.ParseInt(meter.Bounded(field[:used]), 10, 32); err != nil {
-			return 0, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `value for "%s" in source string is out of range`, n.key).
+			return 0, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow,
+				`value for "%s" in source string is out of range`, n.key).
 				WithDetail("Value must be in the range %d to %d.", math.MinInt32, math.MaxInt32)
 		}
 	}

@@ -13,7 +13,8 @@ func init() {
 			return Value{}, err
 		}
 		if !pgtypes.DateInRange(t.Days) {
-			return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `date out of range: "%s"`, meter.Excerpt(a[0].Text()))
+			return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `date out of range: "%s"`,
+				meter.Excerpt(a[0].Text()))
 		}
 		return pgtypes.NewInt(t.Days), nil
 	}})
@@ -61,7 +62,8 @@ func (r *timeReader) result() (ReadResult, error) {
 		return ReadResult{}, overflow
 	}
 	if r.sign != 0 && (r.zoneHour < 0 || r.zoneHour > 15 || r.zoneMinute < 0 || r.zoneMinute > 59) {
-		return ReadResult{}, sqlstate.Errorf(sqlstate.InvalidTimeZoneDisplacement, `time zone displacement out of range: "%s"`, r.text)
+		return ReadResult{}, sqlstate.Errorf(sqlstate.InvalidTimeZoneDisplacement,
+			`time zone displacement out of range: "%s"`, r.text)
 	}
 
 	return ReadResult{

@@ -10,14 +10,16 @@ import (
 // Angles are in radians. The last digits may differ from PostgreSQL's, which are those of its C library.
 func init() {
 	add(map[string]Func{
-		"dsin":   trigonometric(math.Sin),
-		"dcos":   trigonometric(math.Cos),
-		"dtan":   trigonometric(math.Tan),
-		"dcot":   trigonometric(func(x float64) float64 { return 1 / math.Tan(x) }),
-		"dasin":  trigonometric(func(x float64) float64 { return math.Atan2(x, otherLeg(x)) }),
-		"dacos":  trigonometric(func(x float64) float64 { return math.Atan2(otherLeg(x), x) }),
-		"datan":  trigonometric(math.Atan),
-		"datan2": func(a []Value) (Value, error) { return pgtypes.NewFloat(math.Atan2(a[0].Float(), a[1].Float())), nil },
+		"dsin":  trigonometric(math.Sin),
+		"dcos":  trigonometric(math.Cos),
+		"dtan":  trigonometric(math.Tan),
+		"dcot":  trigonometric(func(x float64) float64 { return 1 / math.Tan(x) }),
+		"dasin": trigonometric(func(x float64) float64 { return math.Atan2(x, otherLeg(x)) }),
+		"dacos": trigonometric(func(x float64) float64 { return math.Atan2(otherLeg(x), x) }),
+		"datan": trigonometric(math.Atan),
+		"datan2": func(a []Value) (Value, error) {
+			return pgtypes.NewFloat(math.Atan2(a[0].Float(), a[1].Float())), nil
+		},
 	})
 }
 

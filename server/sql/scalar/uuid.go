@@ -23,14 +23,20 @@ func init() {
 	}
 
 	add(map[string]Func{
-		"uuid_nil": constant(uuid.Nil), "uuid_ns_dns": constant(uuid.NameSpaceDNS), "uuid_ns_url": constant(uuid.NameSpaceURL),
-		"uuid_ns_oid": constant(uuid.NameSpaceOID), "uuid_ns_x500": constant(uuid.NameSpaceX500),
+		"uuid_nil":           constant(uuid.Nil),
+		"uuid_ns_dns":        constant(uuid.NameSpaceDNS),
+		"uuid_ns_url":        constant(uuid.NameSpaceURL),
+		"uuid_ns_oid":        constant(uuid.NameSpaceOID),
+		"uuid_ns_x500":       constant(uuid.NameSpaceX500),
 		"uuid_generate_v1":   random(uuid.NewUUID),
 		"uuid_generate_v1mc": random(multicastUUID),
 		"uuid_generate_v4":   random(uuid.NewRandom),
 	})
 
-	addMetered(map[string]MeteredFunc{"uuid_generate_v3": namedUUID(md5.New, 3), "uuid_generate_v5": namedUUID(sha1.New, 5)})
+	addMetered(map[string]MeteredFunc{
+		"uuid_generate_v3": namedUUID(md5.New, 3),
+		"uuid_generate_v5": namedUUID(sha1.New, 5),
+	})
 }
 
 // namedUUID returns a function that derives a UUID from the hash of a namespace and a name (RFC 9562).

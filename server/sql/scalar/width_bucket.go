@@ -51,7 +51,8 @@ func bucketNumeric(a []Value) (Value, error) {
 	to := a[2].Numeric()
 	count := a[3].Int()
 	order := pgtypes.Compare(pgtypes.Numeric, a[1], a[2])
-	if err := checkBuckets(count, isNaN(x) || isNaN(from) || isNaN(to), isInf(from) || isInf(to), order == 0); err != nil {
+	if err := checkBuckets(count, isNaN(x) || isNaN(from) || isNaN(to),
+		isInf(from) || isInf(to), order == 0); err != nil {
 		return Value{}, err
 	}
 

@@ -50,9 +50,10 @@ var Options = []*Option{
 		field: fieldOf(func(l *Label) *bool { return &l.Audited }, parseAudit, formatAudit),
 	},
 	{
-		Name:  "values",
-		Hint:  "Use values=plain (the default), values=time or values=shuffled.",
-		field: fieldOf(func(l *Label) *engine.ValueKind { return &l.Values }, engine.ParseValueKind, engine.ValueKind.String),
+		Name: "values",
+		Hint: "Use values=plain (the default), values=time or values=shuffled.",
+		field: fieldOf(func(l *Label) *engine.ValueKind { return &l.Values },
+			engine.ParseValueKind, engine.ValueKind.String),
 	},
 	{
 		Name: "epoch",

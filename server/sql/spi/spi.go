@@ -31,7 +31,9 @@ type Type struct {
 // Equal reports whether two types are the same, including the names and types of their fields.
 func (t *Type) Equal(other *Type) bool {
 	return t.OID == other.OID && t.Typmod == other.Typmod && t.Domain == other.Domain && t.Table == other.Table &&
-		slices.EqualFunc(t.Fields, other.Fields, func(a, b Field) bool { return a.Name == b.Name && a.Type.Equal(&b.Type) })
+		slices.EqualFunc(t.Fields, other.Fields, func(a, b Field) bool {
+			return a.Name == b.Name && a.Type.Equal(&b.Type)
+		})
 }
 
 // Field is a field of a row, or a column of a result. Dropped columns are omitted.

@@ -114,7 +114,8 @@ func (c *class) fill(row []value) {
 
 	copy(row, []value{
 		oid(c.oid), text(c.name), oid(c.schema), oid(c.rowType), num(0), oid(c.owner), num(c.am), oid(file), num(0), // … reltablespace
-		num(c.pages), float(c.tuples), num(0), num(0), flag(c.hasIndex), no, char(byte(c.persistence)), char(c.kind), num(int64(c.columns)),
+		num(c.pages), float(c.tuples), num(0), num(0), flag(c.hasIndex), no,
+		char(byte(c.persistence)), char(c.kind), num(int64(c.columns)),
 		num(int64(c.checks)), flag(c.kind == 'v'), flag(c.hasTriggers), no, no, no, flag(true), char(c.identity), no, // … relispartition
 		num(0), num(c.frozen), num(c.multi), c.acl, c.options, null,
 	})
@@ -240,7 +241,12 @@ var systemAttributes = func() []attribute {
 
 // sequenceAttributes are the columns of every sequence.
 var sequenceAttributes = append(systemAttributes[:6:6],
-	attribute{name: "last_value", typ: pgtypes.Int8, num: 1, target: -1}, attribute{name: "log_cnt", typ: pgtypes.Int8, num: 2, target: -1},
+	attribute{name: "last_value", typ: pgtypes.Int8, num: 1, target: -1}, attribute{
+		name:   "log_cnt",
+		typ:    pgtypes.Int8,
+		num:    2,
+		target: -1,
+	},
 	attribute{name: "is_called", typ: pgtypes.Bool, num: 3, target: -1})
 
 func attributeCount(env Env) int { return len(sequenceAttributes) * relationCount(env) }
@@ -365,8 +371,10 @@ func (a *attribute) fill(row []value) {
 	}
 
 	copy(row, []value{
-		oid(a.relation), text(a.name), num(int64(typ)), num(a.target), num(int64(t.Len)), num(int64(a.num)), num(int64(a.dims)), num(-1),
-		num(int64(a.typmod)), flag(t.ByVal), char(t.Align), char(t.Storage), text(""), flag(a.notNull), flag(a.hasDef), flag(false),
+		oid(a.relation), text(a.name), num(int64(typ)), num(a.target), num(int64(t.Len)),
+		num(int64(a.num)), num(int64(a.dims)), num(-1),
+		num(int64(a.typmod)), flag(t.ByVal), char(t.Align), char(t.Storage), text(""),
+		flag(a.notNull), flag(a.hasDef), flag(false),
 		identity, generated, flag(a.dropped), flag(true), num(0), oid(coll), a.acl, a.options, null, null,
 	})
 }
@@ -406,7 +414,8 @@ func TypeCollation(typ pgtypes.OID) engine.OID { return collations()[typ] }
 
 func sequenceRow(row []value, s *engine.Sequence) {
 	p := s.Params
-	copy(row, []value{oid(s.OID), num(int64(SequenceType(p.Type))), num(p.Start), num(p.Increment), num(p.Max), num(p.Min), num(p.Cache), flag(p.Cycle)})
+	copy(row, []value{oid(s.OID), num(int64(SequenceType(p.Type))), num(p.Start), num(p.Increment),
+		num(p.Max), num(p.Min), num(p.Cache), flag(p.Cycle)})
 }
 
 // SequenceType returns the type of a sequence's values.

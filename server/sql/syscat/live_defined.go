@@ -17,8 +17,13 @@ import (
 var enumRow = sync.OnceValue(func() []value {
 	proc := func(oid uint32, name string) value { return pgtypes.NewReg(oid, name) }
 	return changed(recordedTypes()["int4"], map[string]value{
-		"typtype": char('e'), "typcategory": char('E'), "typispreferred": flag(false), "typinput": proc(3506, "enum_in"),
-		"typoutput": proc(3507, "enum_out"), "typreceive": proc(3532, "enum_recv"), "typsend": proc(3533, "enum_send"),
+		"typtype":        char('e'),
+		"typcategory":    char('E'),
+		"typispreferred": flag(false),
+		"typinput":       proc(3506, "enum_in"),
+		"typoutput":      proc(3507, "enum_out"),
+		"typreceive":     proc(3532, "enum_recv"),
+		"typsend":        proc(3533, "enum_send"),
 	})
 })
 
@@ -36,17 +41,29 @@ func changed(row []value, with map[string]value) []value {
 func definedTypes(env Env, t *engine.Type) [][]value {
 	r, _ := builtin.FindRelation("", "pg_type")
 	array := t.OID | engine.ArrayTypes
-	own := map[string]value{"oid": oid(t.OID), "typname": text(t.Name), "typnamespace": oid(t.Schema), "typowner": oid(t.Owner),
-		"typarray": oid(array), "typacl": ACL(env.Catalog(), t.ACL)}
+	own := map[string]value{
+		"oid":          oid(t.OID),
+		"typname":      text(t.Name),
+		"typnamespace": oid(t.Schema),
+		"typowner":     oid(t.Owner),
+		"typarray":     oid(array),
+		"typacl":       ACL(env.Catalog(), t.ACL),
+	}
 
 	row := enumRow()
 	if t.Domain != nil {
 		row = domainRow(env, t.Domain)
 	}
 
-	list := changed(recordedTypes()["_int4"], map[string]value{"oid": oid(array), "typname": text(pgtypes.ClipName("_" + t.Name)),
-		"typnamespace": oid(t.Schema), "typowner": oid(t.Owner), "typelem": oid(t.OID), "typalign": row[r.ColumnAt("typalign")],
-		"typcollation": row[r.ColumnAt("typcollation")]})
+	list := changed(recordedTypes()["_int4"], map[string]value{
+		"oid":          oid(array),
+		"typname":      text(pgtypes.ClipName("_" + t.Name)),
+		"typnamespace": oid(t.Schema),
+		"typowner":     oid(t.Owner),
+		"typelem":      oid(t.OID),
+		"typalign":     row[r.ColumnAt("typalign")],
+		"typcollation": row[r.ColumnAt("typcollation")],
+	})
 
 	return [][]value{changed(row, own), list}
 }
@@ -67,10 +84,18 @@ func domainRow(env Env, d *engine.Domain) []value {
 	}
 
 	with := map[string]value{
-		"typtype": char('d'), "typispreferred": flag(false), "typinput": pgtypes.NewReg(2597, "domain_in"),
-		"typreceive": pgtypes.NewReg(2598, "domain_recv"), "typmodin": pgtypes.NewReg(0, ""), "typmodout": pgtypes.NewReg(0, ""),
-		"typsubscript": pgtypes.NewReg(0, ""), "typelem": oid(0), "typnotnull": flag(d.NotNull), "typbasetype": oid(over),
-		"typtypmod": num(int64(d.Typmod)), "typndims": num(int64(d.Dims)),
+		"typtype":        char('d'),
+		"typispreferred": flag(false),
+		"typinput":       pgtypes.NewReg(2597, "domain_in"),
+		"typreceive":     pgtypes.NewReg(2598, "domain_recv"),
+		"typmodin":       pgtypes.NewReg(0, ""),
+		"typmodout":      pgtypes.NewReg(0, ""),
+		"typsubscript":   pgtypes.NewReg(0, ""),
+		"typelem":        oid(0),
+		"typnotnull":     flag(d.NotNull),
+		"typbasetype":    oid(over),
+		"typtypmod":      num(int64(d.Typmod)),
+		"typndims":       num(int64(d.Dims)),
 	}
 
 	if d.Collation != 0 {
@@ -183,7 +208,8 @@ func domainConstraints(env Env, t *engine.Type) [][]value {
 		}
 		row := make([]value, len(r.Columns))
 		constraintRow(nil, row, &engine.Table{Schema: t.Schema}, &c)
-		row[r.ColumnAt("contypid")], row[r.ColumnAt("conkey")], row[r.ColumnAt("connoinherit")] = oid(t.OID), null, flag(false)
+		row[r.ColumnAt("contypid")], row[r.ColumnAt("conkey")], row[r.ColumnAt("connoinherit")] = oid(t.OID),
+			null, flag(false)
 		rows = append(rows, row)
 	}
 
@@ -202,7 +228,13 @@ func definedDependencies(t *engine.Type) []dependency {
 
 	for _, typ := range []engine.OID{t.Domain.Type, t.Domain.Over} {
 		if droppableType(typ) {
-			list = append(list, dependency{class: typeCatalog, object: t.OID, refClass: typeCatalog, ref: typ, kind: 'n'})
+			list = append(list, dependency{
+				class:    typeCatalog,
+				object:   t.OID,
+				refClass: typeCatalog,
+				ref:      typ,
+				kind:     'n',
+			})
 		}
 	}
 
@@ -211,7 +243,13 @@ func definedDependencies(t *engine.Type) []dependency {
 	}
 
 	for _, c := range t.Domain.Checks {
-		list = append(list, dependency{class: constraintCatalog, object: c.OID, refClass: typeCatalog, ref: t.OID, kind: 'a'})
+		list = append(list, dependency{
+			class:    constraintCatalog,
+			object:   c.OID,
+			refClass: typeCatalog,
+			ref:      t.OID,
+			kind:     'a',
+		})
 		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
 	}
 

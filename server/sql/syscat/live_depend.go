@@ -18,7 +18,8 @@ type dependency struct {
 
 func dependRow(row []value, d dependency) {
 	copy(row, []value{
-		oid(d.class), oid(d.object), num(int64(d.column)), oid(d.refClass), oid(d.ref), num(int64(d.refColumn)), char(d.kind),
+		oid(d.class), oid(d.object), num(int64(d.column)), oid(d.refClass), oid(d.ref),
+		num(int64(d.refColumn)), char(d.kind),
 	})
 }
 
@@ -32,7 +33,14 @@ func dependencies(env Env, r engine.Relation) []dependency {
 			if o.Identity {
 				kind = 'i'
 			}
-			list = append(list, dependency{class: classCatalog, object: r.OID, refClass: classCatalog, ref: o.Table, refColumn: o.Column, kind: kind})
+			list = append(list, dependency{
+				class:     classCatalog,
+				object:    r.OID,
+				refClass:  classCatalog,
+				ref:       o.Table,
+				refColumn: o.Column,
+				kind:      kind,
+			})
 		}
 
 		return list
@@ -55,7 +63,14 @@ func tableDependencies(t *engine.Table) []dependency {
 	list := append([]dependency{inSchema(t.OID, t.Schema)}, typeDependencies(t)...)
 	for i := range t.Columns {
 		if typ := max(t.Columns[i].Type, t.Columns[i].Domain); droppableType(typ) && !t.Columns[i].Dropped {
-			list = append(list, dependency{class: classCatalog, object: t.OID, column: int16(i + 1), refClass: typeCatalog, ref: typ, kind: 'n'})
+			list = append(list, dependency{
+				class:    classCatalog,
+				object:   t.OID,
+				column:   int16(i + 1),
+				refClass: typeCatalog,
+				ref:      typ,
+				kind:     'n',
+			})
 		}
 
 		d := t.Columns[i].Default
@@ -63,7 +78,14 @@ func tableDependencies(t *engine.Table) []dependency {
 			continue
 		}
 
-		on := dependency{class: attrdefCatalog, object: d.OID, refClass: classCatalog, ref: t.OID, refColumn: int16(i + 1), kind: 'a'}
+		on := dependency{
+			class:     attrdefCatalog,
+			object:    d.OID,
+			refClass:  classCatalog,
+			ref:       t.OID,
+			refColumn: int16(i + 1),
+			kind:      'a',
+		}
 		if t.Columns[i].Generated {
 			on.kind = 'i'
 		}
@@ -79,7 +101,13 @@ func tableDependencies(t *engine.Table) []dependency {
 			if slices.Contains(d.Sequences[:i], seq) {
 				continue
 			}
-			list = append(list, dependency{class: attrdefCatalog, object: d.OID, refClass: classCatalog, ref: seq, kind: 'n'})
+			list = append(list, dependency{
+				class:    attrdefCatalog,
+				object:   d.OID,
+				refClass: classCatalog,
+				ref:      seq,
+				kind:     'n',
+			})
 		}
 	}
 
@@ -99,7 +127,13 @@ func tableDependencies(t *engine.Table) []dependency {
 		}
 
 		for _, seq := range engine.SequencesIn(c.Check) {
-			list = append(list, dependency{class: constraintCatalog, object: c.OID, refClass: classCatalog, ref: seq, kind: 'n'})
+			list = append(list, dependency{
+				class:    constraintCatalog,
+				object:   c.OID,
+				refClass: classCatalog,
+				ref:      seq,
+				kind:     'n',
+			})
 		}
 
 		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
@@ -132,7 +166,13 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Index == ix.OID && c.Kind != engine.ConstraintForeign {
-			return []dependency{{class: classCatalog, object: ix.OID, refClass: constraintCatalog, ref: c.OID, kind: 'i'}}
+			return []dependency{{
+				class:    classCatalog,
+				object:   ix.OID,
+				refClass: constraintCatalog,
+				ref:      c.OID,
+				kind:     'i',
+			}}
 		}
 	}
 
@@ -140,7 +180,14 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 	texts := []string{ix.Predicate}
 	for _, c := range ix.Columns {
 		texts = append(texts, c.Expression)
-		list = append(list, dependency{class: classCatalog, object: ix.OID, refClass: classCatalog, ref: ix.Table, refColumn: c.Number, kind: 'a'})
+		list = append(list, dependency{
+			class:     classCatalog,
+			object:    ix.OID,
+			refClass:  classCatalog,
+			ref:       ix.Table,
+			refColumn: c.Number,
+			kind:      'a',
+		})
 	}
 
 	return append(list, callDependencies(classCatalog, ix.OID, texts...)...)
@@ -148,7 +195,8 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 
 func dependRows(env Env) Rows {
 	all := func(*dependency) bool { return true }
-	return withFunctions(depends(env, relations(env), collect(env.Database().Types), all), collect(env.Database().Functions), all)
+	return withFunctions(depends(env, relations(env), collect(env.Database().Types), all),
+		collect(env.Database().Functions), all)
 }
 
 // depends yields the wanted dependencies of the given relations and types, and of all extensions.

@@ -12,7 +12,12 @@ import (
 func ScanLabelsForDump(env Env, keys map[engine.OID]engine.DumpedKeys) Rows {
 	list := securityLabels(env)
 	for _, seq := range slices.Sorted(maps.Keys(keys)) {
-		list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq, Provider: keyext.Name, Label: keys[seq].String()})
+		list = append(list, &engine.SecurityLabel{
+			Class:    engine.ClassRelation,
+			OID:      seq,
+			Provider: keyext.Name,
+			Label:    keys[seq].String(),
+		})
 	}
 	return each(list, labelRow)
 }
@@ -31,7 +36,11 @@ func (t *Table) ScanCommentsForDump(env Env, keys map[engine.OID]engine.DumpedKe
 	})
 
 	for _, seq := range slices.Sorted(maps.Keys(keys)) {
-		list = append(list, &engine.Comment{Class: engine.ClassRelation, OID: seq, Text: keyext.Announce(own[seq], keys[seq])})
+		list = append(list, &engine.Comment{
+			Class: engine.ClassRelation,
+			OID:   seq,
+			Text:  keyext.Announce(own[seq], keys[seq]),
+		})
 	}
 
 	builtIn := recorded(t.rel.Rows(), len(t.rel.Rows()), func(i int) int { return i })

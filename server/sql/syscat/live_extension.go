@@ -17,8 +17,13 @@ func extensionTypeRow(t *pgtypes.Type) []value {
 	}
 
 	return changed(recordedTypes()[like], map[string]value{
-		"oid": oid(engine.OID(t.OID)), "typname": text(t.Name), "typcategory": char(t.Category), "typispreferred": flag(false),
-		"typelem": oid(engine.OID(t.Elem)), "typarray": oid(engine.OID(t.Array)), "typcollation": oid(TypeCollation(t.OID)),
+		"oid":            oid(engine.OID(t.OID)),
+		"typname":        text(t.Name),
+		"typcategory":    char(t.Category),
+		"typispreferred": flag(false),
+		"typelem":        oid(engine.OID(t.Elem)),
+		"typarray":       oid(engine.OID(t.Array)),
+		"typcollation":   oid(TypeCollation(t.OID)),
 	})
 }
 
@@ -33,7 +38,10 @@ func extensionTypes(env Env) (rows [][]value) {
 		base := env.Database().ExtensionType(name)
 		for _, typ := range []engine.OID{base, base | engine.ArrayTypes} {
 			t, _ := pgtypes.TypeByOID(pgtypes.OID(typ))
-			rows = append(rows, changed(extensionTypeRow(t), map[string]value{"typnamespace": oid(x.Schema), "typowner": oid(x.Owner)}))
+			rows = append(rows, changed(extensionTypeRow(t), map[string]value{
+				"typnamespace": oid(x.Schema),
+				"typowner":     oid(x.Owner),
+			}))
 		}
 	}
 

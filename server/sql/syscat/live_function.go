@@ -28,7 +28,8 @@ func languageOID(name string) (engine.OID, bool) {
 func languageRows(env Env) Rows {
 	var names []string
 	for f := range env.Database().Functions {
-		if f.Language != engine.LanguageSQL && f.Language != engine.LanguagePLpgSQL && !slices.Contains(names, f.Language) {
+		if f.Language != engine.LanguageSQL && f.Language != engine.LanguagePLpgSQL &&
+			!slices.Contains(names, f.Language) {
 			if _, included := languageOID(f.Language); !included {
 				names = append(names, f.Language)
 			}
@@ -37,7 +38,8 @@ func languageRows(env Env) Rows {
 
 	return each(names, func(row []value, name string) {
 		language, _ := languageOID(name)
-		copy(row, []value{oid(language), text(name), oid(engine.BootstrapSuperuser), flag(false), flag(false), oid(0), oid(0), oid(0), null})
+		copy(row, []value{oid(language), text(name), oid(engine.BootstrapSuperuser),
+			flag(false), flag(false), oid(0), oid(0), oid(0), null})
 	})
 }
 
@@ -119,11 +121,15 @@ func definedFunctions(env Env, list []*engine.Function) Rows {
 		hasModes := slices.ContainsFunc(f.Params, func(p engine.FunctionParam) bool { return p.Mode != 'i' })
 		language, _ := languageOID(f.Language)
 		copy(row, []value{
-			oid(f.OID), text(f.Name), oid(f.Schema), oid(f.Owner), oid(language), float(float64(f.Cost)), float(float64(f.Rows)),
-			oid(variadic), pgtypes.NewReg(0, ""), char(f.Noun()[0]), flag(f.SecurityDefiner), flag(f.Leakproof), flag(f.Strict),
-			flag(f.ReturnsSet), char(f.Volatility), char(f.Parallel), num(int64(len(inputs))), num(int64(len(defaults))), oid(f.Result),
+			oid(f.OID), text(f.Name), oid(f.Schema), oid(f.Owner), oid(language),
+			float(float64(f.Cost)), float(float64(f.Rows)),
+			oid(variadic), pgtypes.NewReg(0, ""), char(f.Noun()[0]), flag(f.SecurityDefiner),
+			flag(f.Leakproof), flag(f.Strict),
+			flag(f.ReturnsSet), char(f.Volatility), char(f.Parallel), num(int64(len(inputs))),
+			num(int64(len(defaults))), oid(f.Result),
 			oidVector(inputs), nullUnless(hasModes, pgtypes.List(pgtypes.Oid, oidValues(f.Types()[1:]))),
-			nullUnless(hasModes, pgtypes.List(pgtypes.Char, modes)), nullUnless(named, pgtypes.List(pgtypes.Text, names)),
+			nullUnless(hasModes, pgtypes.List(pgtypes.Char, modes)),
+			nullUnless(named, pgtypes.List(pgtypes.Text, names)),
 			nullUnless(defaults != nil, text(strings.Join(defaults, listMark))), null, // protrftypes
 			text(f.Body), nullUnless(f.Binary != "", text(f.Binary)), standardBody(f),
 			nullUnless(settings != nil, pgtypes.List(pgtypes.Text, settings)), ACL(env.Catalog(), f.ACL),
@@ -201,7 +207,14 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 		if u.Sub == 0 {
 			add(engine.OID(u.Class), u.OID)
 		} else {
-			list = append(list, dependency{class: procCatalog, object: f.OID, refClass: classCatalog, ref: u.OID, refColumn: int16(u.Sub), kind: 'n'})
+			list = append(list, dependency{
+				class:     procCatalog,
+				object:    f.OID,
+				refClass:  classCatalog,
+				ref:       u.OID,
+				refColumn: int16(u.Sub),
+				kind:      'n',
+			})
 		}
 	}
 
@@ -214,7 +227,8 @@ func withFunctions(rows Rows, functions []*engine.Function, want func(*dependenc
 		return rows
 	}
 	return chain(rows, func() Rows {
-		return each(slices.DeleteFunc(flat(functions, functionDependencies), func(d dependency) bool { return !want(&d) }), dependRow)
+		return each(slices.DeleteFunc(flat(functions, functionDependencies),
+			func(d dependency) bool { return !want(&d) }), dependRow)
 	})
 }
 
@@ -238,12 +252,25 @@ func userTriggerDependencies(t *engine.Table) (list []dependency) {
 	for i := range t.Triggers {
 		x := &t.Triggers[i]
 		if x.Function >= engine.FirstNormalObjectID {
-			list = append(list, dependency{class: class, object: x.OID, refClass: procCatalog, ref: x.Function, kind: 'n'})
+			list = append(list, dependency{
+				class:    class,
+				object:   x.OID,
+				refClass: procCatalog,
+				ref:      x.Function,
+				kind:     'n',
+			})
 		}
 
 		list = append(list, dependency{class: class, object: x.OID, refClass: classCatalog, ref: t.OID, kind: 'a'})
 		for _, n := range slices.Concat(x.Columns, x.WhenColumns) {
-			list = append(list, dependency{class: class, object: x.OID, refClass: classCatalog, ref: t.OID, refColumn: n, kind: 'n'})
+			list = append(list, dependency{
+				class:     class,
+				object:    x.OID,
+				refClass:  classCatalog,
+				ref:       t.OID,
+				refColumn: n,
+				kind:      'n',
+			})
 		}
 
 		list = append(list, callDependencies(class, x.OID, x.When)...)

@@ -36,7 +36,13 @@ type KeyAnalyzer interface {
 func KeyOf(env Env, t *engine.Table, c *engine.IndexColumn) Key {
 	k := Key{Name: "expr", Type: pgtypes.Text, Typmod: -1}
 	if column := t.ColumnAt(c.Number); column != nil {
-		k = Key{column.Name, pgtypes.OID(column.Type), pgtypes.OID(column.Domain), column.Typmod, ColumnCollation(env, column)}
+		k = Key{
+			column.Name,
+			pgtypes.OID(column.Type),
+			pgtypes.OID(column.Domain),
+			column.Typmod,
+			ColumnCollation(env, column),
+		}
 	} else if a, ok := env.(KeyAnalyzer); ok {
 		if analyzed, ok := a.AnalyzeKey(t, c.Expression); ok {
 			k = analyzed
@@ -163,14 +169,19 @@ func extensionClassRows(row func(*engine.Database, *engine.Extension, *builtin.O
 	return live{
 		rows: func(env Env) Rows { return rows(env, func(*builtin.OpClass) bool { return true }) },
 		by: finder{"oid": func(env Env, key value) Rows {
-			return withOID(rows(env, func(c *builtin.OpClass) bool { return c.OID == key.OID() || c.Family == key.OID() }), 0, keyOID(key))
+			return withOID(rows(env, func(c *builtin.OpClass) bool {
+				return c.OID == key.OID() || c.Family == key.OID()
+			}),
+				0, keyOID(key))
 		}},
 	}
 }
 
 func opClassRow(db *engine.Database, x *engine.Extension, c *builtin.OpClass) []value {
-	return []value{num(int64(c.OID)), num(int64(c.Method)), text(c.Name), oid(x.Schema), oid(x.Owner), num(int64(c.Family)),
-		oid(cmp.Or(engine.OID(c.Takes), db.ExtensionType(x.Name))), flag(c.Default), num(int64(c.Stores))}
+	return []value{
+		num(int64(c.OID)), num(int64(c.Method)), text(c.Name), oid(x.Schema), oid(x.Owner), num(int64(c.Family)),
+		oid(cmp.Or(engine.OID(c.Takes), db.ExtensionType(x.Name))), flag(c.Default), num(int64(c.Stores)),
+	}
 }
 
 func opFamilyRow(_ *engine.Database, x *engine.Extension, c *builtin.OpClass) []value {
@@ -181,8 +192,20 @@ func opFamilyRow(_ *engine.Database, x *engine.Extension, c *builtin.OpClass) []
 func opClassDependencies(x *engine.Extension) (list []dependency) {
 	for c := range builtin.OpClassesOf(x.Name) {
 		list = append(list,
-			dependency{class: opClassCatalog, object: engine.OID(c.OID), refClass: extensionCatalog, ref: x.OID, kind: 'e'},
-			dependency{class: opFamilyCatalog, object: engine.OID(c.Family), refClass: extensionCatalog, ref: x.OID, kind: 'e'})
+			dependency{
+				class:    opClassCatalog,
+				object:   engine.OID(c.OID),
+				refClass: extensionCatalog,
+				ref:      x.OID,
+				kind:     'e',
+			},
+			dependency{
+				class:    opFamilyCatalog,
+				object:   engine.OID(c.Family),
+				refClass: extensionCatalog,
+				ref:      x.OID,
+				kind:     'e',
+			})
 	}
 	return list
 }

@@ -35,8 +35,13 @@ var keysFunctions = sync.OnceValue(func() (rows [][]value) {
 		vector.Dims = []pgtypes.Dim{{Len: int32(len(types))}}
 		row := slices.Clone(nextval)
 		for column, v := range map[string]value{
-			"oid": oid(engine.OID(fn.OID)), "proname": text(fn.Name), "pronargs": num(int64(len(types))), "prosrc": text(fn.Source),
-			"prorettype": oid(engine.OID(fn.Result)), "proargtypes": pgtypes.NewArray(&vector), "proargnames": pgtypes.List(pgtypes.Text, names),
+			"oid":         oid(engine.OID(fn.OID)),
+			"proname":     text(fn.Name),
+			"pronargs":    num(int64(len(types))),
+			"prosrc":      text(fn.Source),
+			"prorettype":  oid(engine.OID(fn.Result)),
+			"proargtypes": pgtypes.NewArray(&vector),
+			"proargnames": pgtypes.List(pgtypes.Text, names),
 		} {
 			row[r.ColumnAt(column)] = v
 		}
@@ -79,7 +84,8 @@ var functionFinders = finder{
 			env.Database().FunctionsNamed(engine.InvalidOID, key.Text()))
 	},
 	"pronamespace": func(env Env, key value) Rows {
-		rows := procRows(env, functionRows(env, func([]value) bool { return true }), env.Database().FunctionsUsing(keyOID(key)))
+		rows := procRows(env, functionRows(env, func([]value) bool { return true }),
+			env.Database().FunctionsUsing(keyOID(key)))
 		return withOID(rows, procNamespace, keyOID(key))
 	},
 }
@@ -93,7 +99,10 @@ func initialPrivileges(env Env) Rows {
 	}
 
 	const owner = engine.BootstrapSuperuser
-	list := append(slices.Clone(acl.Default(acl.Relation, owner)), acl.Item{Grantor: owner, Granted: keyext.PublicPrivileges})
+	list := append(slices.Clone(acl.Default(acl.Relation, owner)), acl.Item{
+		Grantor: owner,
+		Granted: keyext.PublicPrivileges,
+	})
 	return each(keyext.Tables(env.Database(), x), func(row []value, t *engine.Table) {
 		copy(row, []value{oid(t.OID), oid(classCatalog), num(0), char('e'), ACL(env.Catalog(), list)})
 	})
@@ -106,13 +115,31 @@ func keysDependencies(db *engine.Database, x *engine.Extension) (list []dependen
 	}
 
 	for _, t := range keyext.Tables(db, x) {
-		list = append(list, dependency{class: classCatalog, object: t.OID, refClass: extensionCatalog, ref: x.OID, kind: 'e'})
+		list = append(list, dependency{
+			class:    classCatalog,
+			object:   t.OID,
+			refClass: extensionCatalog,
+			ref:      x.OID,
+			kind:     'e',
+		})
 	}
 
 	for _, fn := range builtin.KeysFunctions() {
 		list = append(list,
-			dependency{class: procCatalog, object: engine.OID(fn.OID), refClass: extensionCatalog, ref: x.OID, kind: 'e'},
-			dependency{class: procCatalog, object: engine.OID(fn.OID), refClass: namespaceCatalog, ref: x.Schema, kind: 'n'})
+			dependency{
+				class:    procCatalog,
+				object:   engine.OID(fn.OID),
+				refClass: extensionCatalog,
+				ref:      x.OID,
+				kind:     'e',
+			},
+			dependency{
+				class:    procCatalog,
+				object:   engine.OID(fn.OID),
+				refClass: namespaceCatalog,
+				ref:      x.Schema,
+				kind:     'n',
+			})
 	}
 
 	return list

@@ -43,8 +43,10 @@ func schemas(env Env, list []*engine.Schema) Rows {
 // initdb does not create the predefined roles in OID order. It creates firstRoles before some roles with lower OIDs,
 // and lastRoles after some roles with higher OIDs.
 var (
-	firstRoles = []engine.OID{engine.BootstrapSuperuser, engine.PgDatabaseOwner, engine.PgReadAllData, engine.PgWriteAllData}
-	lastRoles  = []engine.OID{engine.PgSignalBackend, engine.PgCheckpoint}
+	firstRoles = []engine.OID{
+		engine.BootstrapSuperuser, engine.PgDatabaseOwner, engine.PgReadAllData, engine.PgWriteAllData,
+	}
+	lastRoles = []engine.OID{engine.PgSignalBackend, engine.PgCheckpoint}
 )
 
 // inInitdbOrder sorts roles into their physical order in PostgreSQL's pg_authid. This order is visible in queries that
@@ -81,7 +83,8 @@ func roleRow(row []value, r *engine.Role) {
 	}
 
 	copy(row, []value{
-		oid(r.OID), text(r.Name), flag(r.Superuser), flag(r.Inherit), flag(r.CreateRole), flag(r.CreateDB), flag(r.CanLogin),
+		oid(r.OID), text(r.Name), flag(r.Superuser), flag(r.Inherit), flag(r.CreateRole),
+		flag(r.CreateDB), flag(r.CanLogin),
 		flag(r.Replication), flag(r.BypassRLS), num(int64(r.ConnectionLimit)), password, timeValue(r.ValidUntil),
 	})
 }
@@ -136,7 +139,8 @@ func commentRow(row []value, c *engine.Comment) {
 // commentsOf returns the comments about an object of any class, its columns included.
 func commentsOf(env Env, key value) Rows {
 	var list []*engine.Comment
-	for _, class := range []engine.Class{engine.ClassRelation, engine.ClassSchema, engine.ClassType, engine.ClassConstraint, engine.ClassDefault, engine.ClassExtension,
+	for _, class := range []engine.Class{engine.ClassRelation, engine.ClassSchema, engine.ClassType,
+		engine.ClassConstraint, engine.ClassDefault, engine.ClassExtension,
 		engine.ClassFunction, engine.ClassTrigger} {
 		env.Database().CommentsAbout(class, keyOID(key), func(c *engine.Comment) bool {
 			list = append(list, c)
@@ -167,7 +171,12 @@ func securityLabels(env Env) []*engine.SecurityLabel {
 		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq) &&
 			slices.Contains([]engine.Cause{"", engine.SecretInUse}, env.Database().Suspension(seq))
 		if text := seqlabel.Of(seq, audited[seq.OID]).Text(showSecret); text != "" {
-			list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq.OID, Provider: "seqd", Label: text})
+			list = append(list, &engine.SecurityLabel{
+				Class:    engine.ClassRelation,
+				OID:      seq.OID,
+				Provider: "seqd",
+				Label:    text,
+			})
 		}
 	}
 
@@ -199,7 +208,9 @@ func sharedDependRows(env Env) Rows {
 	add := func(database, class, object, owner engine.OID, list acl.ACL) {
 		entry := func(role engine.OID, kind byte) {
 			if role >= engine.FirstNormalObjectID {
-				rows = append(rows, []value{oid(database), oid(class), oid(object), num(0), num(authidCatalog), oid(role), char(kind)})
+				rows = append(rows, []value{
+					oid(database), oid(class), oid(object), num(0), num(authidCatalog), oid(role), char(kind),
+				})
 			}
 		}
 

@@ -11,7 +11,9 @@ import (
 
 // defaultRows returns the rows of the tables in pg_attrdef.
 func defaultRows(tables []*engine.Table) Rows {
-	return eachPart(tables, func(t *engine.Table) int { return len(t.Columns) }, func(row []value, t *engine.Table, i int) bool {
+	return eachPart(tables, func(t *engine.Table) int {
+		return len(t.Columns)
+	}, func(row []value, t *engine.Table, i int) bool {
 		d := t.Columns[i].Default
 		if d != nil {
 			copy(row, []value{oid(d.OID), oid(t.OID), num(int64(i + 1)), DefaultTree(d)})
@@ -81,7 +83,8 @@ func constraintsNamed(env Env, key value) Rows {
 	const conname = 1
 	db := env.Database()
 	hash := engine.ConstraintNameKey(key.Text())
-	return withText(constraintRows(env, collect(db.TablesNaming(hash)), collect(db.DomainsNaming(hash))), conname, key.Text())
+	return withText(constraintRows(env, collect(db.TablesNaming(hash)), collect(db.DomainsNaming(hash))),
+		conname, key.Text())
 }
 
 // constraintsReferencing returns the foreign keys that reference a table.
@@ -120,9 +123,12 @@ func constraintRow(env Env, row []value, t *engine.Table, c *engine.Constraint) 
 
 	noInherit := c.NoInherit || c.Kind != engine.ConstraintCheck
 	copy(row, []value{
-		oid(c.OID), text(c.Name), oid(t.Schema), char(byte(c.Kind)), flag(c.Deferrable), flag(c.Deferred), flag(!c.NotValid),
-		oid(t.OID), num(0), oid(c.Index), num(0), oid(c.References), letter(c.OnUpdate), letter(c.OnDelete), letter(c.Match),
-		flag(true), num(0), flag(noInherit), numbers(c.Columns), confkey, mixed, key, foreign, numbers(c.DeleteColumns), null, conbin,
+		oid(c.OID), text(c.Name), oid(t.Schema), char(byte(c.Kind)), flag(c.Deferrable),
+		flag(c.Deferred), flag(!c.NotValid),
+		oid(t.OID), num(0), oid(c.Index), num(0), oid(c.References), letter(c.OnUpdate),
+		letter(c.OnDelete), letter(c.Match),
+		flag(true), num(0), flag(noInherit), numbers(c.Columns), confkey, mixed, key,
+		foreign, numbers(c.DeleteColumns), null, conbin,
 	})
 }
 
@@ -149,7 +155,8 @@ func equalities(env Env, t *engine.Table, c *engine.Constraint) (mixed, key, for
 
 	var lists [3][]value
 	for i, n := range c.Columns {
-		k := builtin.FindKeyOperators(pgtypes.OID(parent.Columns[c.ReferencedColumns[i]-1].Type), pgtypes.OID(t.Columns[n-1].Type))
+		k := builtin.FindKeyOperators(pgtypes.OID(parent.Columns[c.ReferencedColumns[i]-1].Type),
+			pgtypes.OID(t.Columns[n-1].Type))
 		for at, op := range []uint32{cmp.Or(k.Mixed, k.Key), k.Key, cmp.Or(k.Foreign, k.Key)} {
 			lists[at] = append(lists[at], num(int64(op)))
 		}
@@ -219,15 +226,21 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 	no := flag(false)
 	yes := flag(true)
 	copy(row, []value{
-		oid(ix.OID), oid(ix.Table), num(int64(len(keys))), num(int64(len(ix.Columns))), flag(ix.Unique), flag(ix.NullsNotDistinct),
+		oid(ix.OID), oid(ix.Table), num(int64(len(keys))), num(int64(len(ix.Columns))),
+		flag(ix.Unique), flag(ix.NullsNotDistinct),
 		flag(ix.Primary), no, flag(immediate), no, yes, no, yes, yes, no,
-		vector(pgtypes.Int2, keys), vector(pgtypes.Oid, colls), vector(pgtypes.Oid, classes), vector(pgtypes.Int2, options), exprs, predicate,
+		vector(pgtypes.Int2, keys), vector(pgtypes.Oid, colls), vector(pgtypes.Oid, classes),
+		vector(pgtypes.Int2, options), exprs, predicate,
 	})
 }
 
 // vector returns an int2vector or oidvector, which is an array whose lower bound is 0.
 func vector(elem pgtypes.OID, elems []value) value {
-	return pgtypes.NewArray(&pgtypes.Array{Elem: elem, Elems: elems, Dims: []pgtypes.Dim{{Len: int32(len(elems)), Lower: 0}}})
+	return pgtypes.NewArray(&pgtypes.Array{
+		Elem:  elem,
+		Elems: elems,
+		Dims:  []pgtypes.Dim{{Len: int32(len(elems)), Lower: 0}},
+	})
 }
 
 // CollationNamed returns the OID of a collation, given the quoted name that an index stores. It returns 0 if there

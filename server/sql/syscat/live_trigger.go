@@ -65,8 +65,20 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 	db.Referencing(t.OID, func(child *engine.Table) bool {
 		for i := range child.Constraints {
 			if c := &child.Constraints[i]; c.References == t.OID && !c.NotEnforced {
-				add(c, 0, Trigger{prefix: action, Other: child.OID, Events: OnDelete, Function: actionFunctions[c.OnDelete], Deferrable: c.OnDelete == 'a'})
-				add(c, 1, Trigger{prefix: action, Other: child.OID, Events: OnUpdate, Function: actionFunctions[c.OnUpdate] + 1, Deferrable: c.OnUpdate == 'a'})
+				add(c, 0, Trigger{
+					prefix:     action,
+					Other:      child.OID,
+					Events:     OnDelete,
+					Function:   actionFunctions[c.OnDelete],
+					Deferrable: c.OnDelete == 'a',
+				})
+				add(c, 1, Trigger{
+					prefix:     action,
+					Other:      child.OID,
+					Events:     OnUpdate,
+					Function:   actionFunctions[c.OnUpdate] + 1,
+					Deferrable: c.OnUpdate == 'a',
+				})
 			}
 		}
 		return true
@@ -75,12 +87,34 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 	for i := range t.Constraints {
 		switch c := &t.Constraints[i]; {
 		case c.Kind == engine.ConstraintForeign && !c.NotEnforced:
-			add(c, 2, Trigger{prefix: check, Other: c.References, Events: OnInsert, Function: checkFunction, Deferrable: true})
-			add(c, 3, Trigger{prefix: check, Other: c.References, Events: OnUpdate, Function: checkFunction + 1, Deferrable: true})
+			add(c, 2, Trigger{
+				prefix:     check,
+				Other:      c.References,
+				Events:     OnInsert,
+				Function:   checkFunction,
+				Deferrable: true,
+			})
+			add(c, 3, Trigger{
+				prefix:     check,
+				Other:      c.References,
+				Events:     OnUpdate,
+				Function:   checkFunction + 1,
+				Deferrable: true,
+			})
 		case c.Kind == engine.ConstraintPrimary && c.Deferrable:
-			add(c, 0, Trigger{prefix: "PK_ConstraintTrigger_", Events: OnInsert | OnUpdate, Function: recheckFunction, Deferrable: true})
+			add(c, 0, Trigger{
+				prefix:     "PK_ConstraintTrigger_",
+				Events:     OnInsert | OnUpdate,
+				Function:   recheckFunction,
+				Deferrable: true,
+			})
 		case c.Kind == engine.ConstraintUnique && c.Deferrable:
-			add(c, 0, Trigger{prefix: "Unique_ConstraintTrigger_", Events: OnInsert | OnUpdate, Function: recheckFunction, Deferrable: true})
+			add(c, 0, Trigger{
+				prefix:     "Unique_ConstraintTrigger_",
+				Events:     OnInsert | OnUpdate,
+				Function:   recheckFunction,
+				Deferrable: true,
+			})
 		}
 	}
 
@@ -96,7 +130,9 @@ func hasTriggers(db *engine.Database, t *engine.Table) bool {
 	})
 	if !has {
 		db.Referencing(t.OID, func(child *engine.Table) bool {
-			has = slices.ContainsFunc(child.Constraints, func(c engine.Constraint) bool { return c.References == t.OID && !c.NotEnforced })
+			has = slices.ContainsFunc(child.Constraints, func(c engine.Constraint) bool {
+				return c.References == t.OID && !c.NotEnforced
+			})
 			return !has
 		})
 	}
@@ -195,7 +231,8 @@ func (t *Trigger) fill(row []value) {
 	}
 
 	copy(row, []value{
-		oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function), num(t.Events | forEachRow), char(enabled), flag(true),
+		oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function),
+		num(t.Events | forEachRow), char(enabled), flag(true),
 		oid(t.Other), oid(c.Index), oid(c.OID), flag(t.Deferrable), flag(t.Deferrable && c.Deferred), num(0),
 		noColumns, pgtypes.NewBytes(nil), null, null, null,
 	})

@@ -38,7 +38,9 @@ func typeRows(tables []*engine.Table) Rows {
 	elem := typeColumn("typelem")
 	array := typeColumn("typarray")
 	models := [][]value{recordedTypes()["pg_class"], recordedTypes()["_pg_class"]}
-	return eachPart(tables, func(*engine.Table) int { return len(models) }, func(row []value, t *engine.Table, i int) bool {
+	return eachPart(tables, func(*engine.Table) int {
+		return len(models)
+	}, func(row []value, t *engine.Table, i int) bool {
 		rowType := RowType(t.OID)
 		if rowType == 0 {
 			return false
@@ -48,9 +50,11 @@ func typeRows(tables []*engine.Table) Rows {
 		row[schema], row[owner] = oid(t.Schema), oid(t.Owner)
 
 		if i == 0 {
-			row[typeOID], row[name], row[relid], row[array] = oid(rowType), text(t.Name), oid(t.OID), oid(engine.RowArrayType(t.OID))
+			row[typeOID], row[name], row[relid], row[array] = oid(rowType), text(t.Name),
+				oid(t.OID), oid(engine.RowArrayType(t.OID))
 		} else {
-			row[typeOID], row[name], row[elem] = oid(engine.RowArrayType(t.OID)), text(pgtypes.ClipName("_"+t.Name)), oid(rowType)
+			row[typeOID], row[name], row[elem] = oid(engine.RowArrayType(t.OID)),
+				text(pgtypes.ClipName("_"+t.Name)), oid(rowType)
 		}
 
 		return true
@@ -82,7 +86,8 @@ func typesWhere(column string, table func(key engine.OID) engine.OID) func(env E
 		if want < engine.FirstNormalObjectID && !engine.IsExtensionType(want) {
 			return noRows
 		}
-		return withOID(someTypes(env, found(db.TableByOID(table(want))), found(db.TypeByOID(want))), typeColumn(column), want)
+		return withOID(someTypes(env, found(db.TableByOID(table(want))), found(db.TypeByOID(want))),
+			typeColumn(column), want)
 	}
 }
 

@@ -60,7 +60,8 @@ func ruleRows(env Env, tables []*engine.Table) Rows {
 			origins = a.ViewOrigins(t)
 		}
 
-		copy(row, []value{oid(t.View.Rule), text("_RETURN"), oid(t.OID), char('1'), char('O'), flag(true), text("<>"), text(ruleAction(origins))})
+		copy(row, []value{oid(t.View.Rule), text("_RETURN"), oid(t.OID), char('1'), char('O'),
+			flag(true), text("<>"), text(ruleAction(origins))})
 		return true
 	})
 }
@@ -72,7 +73,8 @@ func ruleAction(origins []Origin) string {
 	if len(origins) > 0 {
 		entries := make([]string, len(origins))
 		for i, o := range origins {
-			entries[i] = fmt.Sprintf("{TARGETENTRY :expr <> :resno %d :resorigtbl %d :resorigcol %d}", i+1, o.Relation, o.Column)
+			entries[i] = fmt.Sprintf("{TARGETENTRY :expr <> :resno %d :resorigtbl %d :resorigcol %d}",
+				i+1, o.Relation, o.Column)
 		}
 		list = "(" + strings.Join(entries, " ") + ")"
 	}
@@ -87,7 +89,14 @@ func ruleDependencies(t *engine.Table) []dependency {
 	}
 
 	on := func(r engine.Ref, kind byte) dependency {
-		return dependency{class: rewriteCatalog, object: t.View.Rule, refClass: engine.OID(r.Class), ref: r.OID, refColumn: int16(r.Sub), kind: kind}
+		return dependency{
+			class:     rewriteCatalog,
+			object:    t.View.Rule,
+			refClass:  engine.OID(r.Class),
+			ref:       r.OID,
+			refColumn: int16(r.Sub),
+			kind:      kind,
+		}
 	}
 
 	list := []dependency{on(engine.TableRef(t.OID, 0), 'i'), on(engine.TableRef(t.OID, 0), 'n')}

@@ -67,21 +67,28 @@ func TestLookupsMatchScans(t *testing.T) {
 		}
 
 		for _, column := range indexed {
-			for _, row := range run(fmt.Sprintf(`SELECT * FROM (SELECT key, n, (SELECT count(*) FROM %[1]s WHERE %[2]s = key) AS found
-				FROM (SELECT %[2]s AS key, count(*) AS n FROM %[1]s GROUP BY 1) g) c WHERE n <> found`, r.Name, column)) {
-				t.Errorf("%s.%s = %s: a scan finds %s rows, but a lookup finds %s", r.Name, column, row[0], row[1], row[2])
+			for _, row := range run(fmt.Sprintf(
+				`SELECT * FROM (SELECT key, n, (SELECT count(*) FROM %[1]s WHERE %[2]s = key) AS found
+				FROM (SELECT %[2]s AS key, count(*) AS n FROM %[1]s GROUP BY 1) g) c WHERE n <> found`,
+				r.Name, column)) {
+				t.Errorf("%s.%s = %s: a scan finds %s rows, but a lookup finds %s",
+					r.Name, column, row[0], row[1], row[2])
 			}
 		}
 	}
 
-	for _, test := range []string{"= 'S'", "= 'i'", "IN ('v', 'p')", "IN ('r', 'i', '')", "<> ALL ('{r,S}')", "<> 'r'"} {
+	for _, test := range []string{
+		"= 'S'", "= 'i'", "IN ('v', 'p')", "IN ('r', 'i', '')", "<> ALL ('{r,S}')", "<> 'r'",
+	} {
 		row := run(fmt.Sprintf(`SELECT count(*), (SELECT count(*) FROM pg_class WHERE (SELECT relkind) %[1]s) FROM pg_class WHERE relkind %[1]s`, test))[0]
 		if string(row[0]) != string(row[1]) {
 			t.Errorf("relkind %s: got %s rows, want %s", test, row[0], row[1])
 		}
 	}
 
-	for _, pattern := range []string{"LIKE 'parent'", "LIKE 'par_nt%'", `LIKE 'pg\_a%'`, "~ '^(p.*)$'", "~ '^(v|p.*)$'", "~ '^(px?a.*)$'"} {
+	for _, pattern := range []string{
+		"LIKE 'parent'", "LIKE 'par_nt%'", `LIKE 'pg\_a%'`, "~ '^(p.*)$'", "~ '^(v|p.*)$'", "~ '^(px?a.*)$'",
+	} {
 		row := run(fmt.Sprintf(`SELECT count(*), (SELECT count(*) FROM pg_class WHERE relname || '' %[1]s) FROM pg_class WHERE relname %[1]s`, pattern))[0]
 		if string(row[0]) != string(row[1]) {
 			t.Errorf("relname %s: got %s rows, want %s", pattern, row[0], row[1])

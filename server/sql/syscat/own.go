@@ -26,13 +26,15 @@ func (t *Table) ownRows(env Env) [][]value {
 
 // listsOwnFunctions reports whether sql is the query that psql sends for \df with a pattern in the schema seqd.
 func listsOwnFunctions(sql string) bool {
-	return strings.Contains(sql, "FROM pg_catalog.pg_proc p\n") && strings.Contains(sql, "n.nspname OPERATOR(pg_catalog.~) '^(seqd)$'")
+	return strings.Contains(sql, "FROM pg_catalog.pg_proc p\n") &&
+		strings.Contains(sql, "n.nspname OPERATOR(pg_catalog.~) '^(seqd)$'")
 }
 
 // matching returns the rows in which column equals key. It modifies the given slice.
 func (t *Table) matching(rows [][]value, column int, key value) [][]value {
 	want := pgtypes.AppendKey(nil, t.columns[column].keyType, key)
 	return slices.DeleteFunc(rows, func(row []value) bool {
-		return row[column].IsNull() || !bytes.Equal(pgtypes.AppendKey(nil, t.columns[column].keyType, row[column]), want)
+		return row[column].IsNull() ||
+			!bytes.Equal(pgtypes.AppendKey(nil, t.columns[column].keyType, row[column]), want)
 	})
 }

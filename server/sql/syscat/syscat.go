@@ -58,7 +58,9 @@ type live struct {
 }
 
 // optionalReferences lists the indexed columns in which OID 0 means that the row refers to no object.
-var optionalReferences = map[string]bool{"typelem": true, "typarray": true, "typrelid": true, "conrelid": true, "contypid": true, "confrelid": true}
+var optionalReferences = map[string]bool{
+	"typelem": true, "typarray": true, "typrelid": true, "conrelid": true, "contypid": true, "confrelid": true,
+}
 
 // searchesSchemas lists the indexed columns whose lookup searches every schema for a name.
 var searchesSchemas = map[string]bool{"relname": true, "typname": true}
@@ -75,7 +77,11 @@ var tables = sync.OnceValue(func() map[uint32]*Table {
 })
 
 func newTable(r *builtin.Relation) *Table {
-	t := &Table{rel: r, columns: make([]columnIndex, len(r.Columns)), hasOwn: r.Name == "pg_proc" || r.Name == "pg_namespace"}
+	t := &Table{
+		rel:     r,
+		columns: make([]columnIndex, len(r.Columns)),
+		hasOwn:  r.Name == "pg_proc" || r.Name == "pg_namespace",
+	}
 	l, ok := lives[r.Name]
 	if ok && r.Schema == "pg_catalog" {
 		t.live = &l

@@ -105,7 +105,8 @@ const maxSpec = 255
 // posixSpec matches a POSIX specification: a name and an offset. For daylight saving time, a second name follows,
 // optionally with an offset and the transition dates.
 var posixSpec = sync.OnceValue(func() *regexp.Regexp {
-	const first, name, offset = `(<[^>]*>|[^<0-9,+-]*)`, `(<[^>]+>|[^<0-9,+-]+)`, `([+-]?[0-9]{1,3}(?::[0-9]{1,2}){0,2})`
+	const first, name, offset = `(<[^>]*>|[^<0-9,+-]*)`, `(<[^>]+>|[^<0-9,+-]+)`,
+		`([+-]?[0-9]{1,3}(?::[0-9]{1,2}){0,2})`
 	const day = `,(?:J?[0-9]{1,3}|M[0-9]{1,2}\.[0-9]\.[0-9])(?:/[+-]?[0-9]{1,3}(?::[0-9]{1,2}){0,2})?`
 	return regexp.MustCompile(`^` + first + offset + `(?:` + name + offset + `?(?:` + day + day + `)?)?$`)
 })

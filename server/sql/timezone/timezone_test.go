@@ -43,7 +43,8 @@ func TestFind(t *testing.T) {
 
 		at := time.Date(2020, 7, 1, 12, 0, 0, 0, time.UTC).In(z)
 		if z.String() != c.show || at.Format("15:04") != c.noon || Abbreviation(at) != c.abbreviation {
-			t.Errorf("%q: %q, %s %s, want %q, %s %s", c.spec, z, at.Format("15:04"), Abbreviation(at), c.show, c.noon, c.abbreviation)
+			t.Errorf("%q: %q, %s %s, want %q, %s %s",
+				c.spec, z, at.Format("15:04"), Abbreviation(at), c.show, c.noon, c.abbreviation)
 		}
 	}
 }

@@ -59,7 +59,8 @@ func TestRoundTrip(t *testing.T) {
 		}
 
 		for i, typ := range types {
-			if typ != 0 && (row[i].IsNull() != back[i].IsNull() || (!row[i].IsNull() && pgtypes.TextOf(typ, row[i]) != pgtypes.TextOf(typ, back[i]))) {
+			if typ != 0 && (row[i].IsNull() != back[i].IsNull() ||
+				(!row[i].IsNull() && pgtypes.TextOf(typ, row[i]) != pgtypes.TextOf(typ, back[i]))) {
 				t.Errorf("%.60q: column %d is %.60q", texts, i, pgtypes.TextOf(typ, back[i]))
 			}
 		}

@@ -37,7 +37,8 @@ func Node(t testing.TB) (node, modules string) {
 func (e Env) Require(t testing.TB, file string) string {
 	t.Helper()
 	if !installed(e.Path(".")) {
-		testskip.Missing(t, testskip.Clients, fmt.Errorf("%s was not found (to install it, run: make clients)", filepath.Join(string(e), file)))
+		testskip.Missing(t, testskip.Clients, fmt.Errorf("%s was not found (to install it, run: make clients)",
+			filepath.Join(string(e), file)))
 	}
 	return e.Path(file)
 }

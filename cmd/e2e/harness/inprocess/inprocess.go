@@ -69,7 +69,8 @@ func liveHeap() int64 {
 }
 
 func runCase(t *testing.T, leaks *sessiontest.Leaks, file *scenario.File, c *scenario.Case) {
-	server, err := leaks.Start(t.Name(), slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})))
+	server, err := leaks.Start(t.Name(),
+		slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,8 @@ import (
 
 func TestSpecGoesOnWithALaterPermutation(t *testing.T) {
 	const sessions = "session one\nsetup { BEGIN }\nstep \"permutation\" { SELECT '# permutation' }\nstep b { COMMIT }\n"
-	s := parse("x", "# A session {\nsetup { A }\nsetup # teardown\n{ B }\nteardown { C }\n"+sessions+"permutation b\npermutation\n \"permutation\"(*) b")
+	s := parse("x", "# A session {\nsetup { A }\nsetup # teardown\n{ B }\nteardown { C }\n"+sessions+
+		"permutation b\npermutation\n \"permutation\"(*) b")
 	want := "setup { A }\nsetup { B }\nteardown { C }\n" + sessions + "\npermutation\n \"permutation\"(*) b\n"
 	if got := s.from(1); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -38,7 +38,8 @@ func (r *Result) add(s *Spec, got string) {
 	}
 
 	lines := scenario.Diff(strings.Split(s.expected[0][i], "\n")[1:], strings.Split(got, "\n")[1:])
-	r.Different = append(r.Different, fmt.Sprintf("permutation %d: %s (- expected, + got)\n%s", i+1, stepsOf(got), strings.Join(lines, "\n")))
+	r.Different = append(r.Different, fmt.Sprintf("permutation %d: %s (- expected, + got)\n%s",
+		i+1, stepsOf(got), strings.Join(lines, "\n")))
 }
 
 // String returns a one-line summary.

@@ -6,7 +6,12 @@ import (
 )
 
 func TestShownOutputIsCompared(t *testing.T) {
-	for shown, want := range map[string]bool{"n\n---\n12\n(1 row)": true, "n\n--\n…\n(1 row)": true, "n\n---\n1\n(1 row)": false, "12": false} {
+	for shown, want := range map[string]bool{
+		"n\n---\n12\n(1 row)": true,
+		"n\n--\n…\n(1 row)":   true,
+		"n\n---\n1\n(1 row)":  false,
+		"12":                  false,
+	} {
 		if got := Matches(shown, "  n  \n-----\n  12\n(1 row)\n\n"); got != want {
 			t.Errorf("Matches(%q) = %v", shown, got)
 		}

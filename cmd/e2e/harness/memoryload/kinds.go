@@ -37,18 +37,24 @@ const randomSQL = "random SQL"
 var kinds = []kind{
 	{randomSQL, "", randomStatements},
 	{"portals", "BEGIN", bindPortals},
-	{"held cursors", "", repeated(4, "DECLARE c# CURSOR WITH HOLD FOR SELECT repeat('x', 1000) || g FROM generate_series(1, 500) g")},
-	{"open cursors", "BEGIN", repeated(4, "DECLARE c# CURSOR FOR SELECT repeat('x', 1000) || g FROM generate_series(1, 500) g ORDER BY g DESC; FETCH c#")},
+	{"held cursors", "",
+		repeated(4, "DECLARE c# CURSOR WITH HOLD FOR SELECT repeat('x', 1000) || g FROM generate_series(1, 500) g")},
+	{"open cursors", "BEGIN", repeated(4,
+		"DECLARE c# CURSOR FOR SELECT repeat('x', 1000) || g FROM generate_series(1, 500) g ORDER BY g DESC; FETCH c#")},
 	{"prepared statements", "", prepareStatements},
-	{"advisory locks", "BEGIN", repeated(1, "SELECT count(pg_advisory_xact_lock(# * 1000 + g % 500)) FROM generate_series(1, 5000) g")},
+	{"advisory locks", "BEGIN",
+		repeated(1, "SELECT count(pg_advisory_xact_lock(# * 1000 + g % 500)) FROM generate_series(1, 5000) g")},
 	{randomSQL, "", randomStatements},
-	{"savepoints", "BEGIN", repeated(20, "SELECT set_config('load.v', repeat('x', 10000) || #, true) IS NULL; SAVEPOINT s#")},
-	{"catalog changes", "BEGIN", repeated(10, "CREATE SEQUENCE load.s#; COMMENT ON SEQUENCE load.s# IS '"+string(megabyte[:50_000])+"'")},
+	{"savepoints", "BEGIN",
+		repeated(20, "SELECT set_config('load.v', repeat('x', 10000) || #, true) IS NULL; SAVEPOINT s#")},
+	{"catalog changes", "BEGIN",
+		repeated(10, "CREATE SEQUENCE load.s#; COMMENT ON SEQUENCE load.s# IS '"+string(megabyte[:50_000])+"'")},
 	{"deferred checks", "BEGIN", repeated(1, "INSERT INTO load.child SELECT 1 FROM generate_series(1, 200)")},
 	{"notifications", "BEGIN", repeated(20, "LISTEN c#; SELECT pg_notify('c', repeat('x', 7000) || #)")},
 	{"settings", "", repeated(2, "SELECT set_config('load.v#', repeat('x', 1000000), false) IS NULL")},
 	{randomSQL, "", randomStatements},
-	{"snapshots", "BEGIN ISOLATION LEVEL REPEATABLE READ", repeated(1, "SELECT count(*) FROM load.churn; SELECT pg_sleep(0.1)")},
+	{"snapshots", "BEGIN ISOLATION LEVEL REPEATABLE READ",
+		repeated(1, "SELECT count(*) FROM load.churn; SELECT pg_sleep(0.1)")},
 	{"updates", "", repeated(1, "UPDATE load.churn SET v = repeat('x', 10000) || #")},
 	{"large messages", "", sendLargeMessage},
 	{"temporary objects", "", repeated(1, "CREATE TEMP TABLE t# (v text DEFAULT '"+string(megabyte[:50_000])+"')")},
@@ -59,7 +65,8 @@ var kinds = []kind{
 	{"large row copies", "", repeated(1, "COPY load.large TO STDOUT CSV")},
 	{"large row updates", "", repeated(1, "UPDATE load.large SET n = n + 1")},
 	{"large row errors", "", quoteLargeRow},
-	{"variables", "", repeated(1, "DO $$ DECLARE a text[]; BEGIN FOR i IN 1..200 LOOP a[i] := repeat('x', 20000) || #; END LOOP; END $$")},
+	{"variables", "", repeated(1,
+		"DO $$ DECLARE a text[]; BEGIN FOR i IN 1..200 LOOP a[i] := repeat('x', 20000) || #; END LOOP; END $$")},
 	{"function results", "", repeated(1, "SELECT count(*) FROM load.lines(2000)")},
 	{"recursion", "", repeated(1, "SELECT load.descend(200, repeat('x', 20000))")},
 	{"compiled functions", "", repeated(2, "CREATE FUNCTION pg_temp.f#(n int) RETURNS int LANGUAGE sql AS 'SELECT "+
@@ -112,7 +119,10 @@ func quoteLargeRow(w *worker, n int) error {
 func bindPortals(w *worker, n int) error {
 	messages := []pgproto3.FrontendMessage{&pgproto3.Parse{Query: "SELECT $1::text"}}
 	for i := range 4 {
-		messages = append(messages, &pgproto3.Bind{DestinationPortal: fmt.Sprintf("p%d_%d", n, i), Parameters: [][]byte{megabyte}})
+		messages = append(messages, &pgproto3.Bind{
+			DestinationPortal: fmt.Sprintf("p%d_%d", n, i),
+			Parameters:        [][]byte{megabyte},
+		})
 	}
 	return w.exchange(append(messages, &pgproto3.Sync{})...)
 }
@@ -121,7 +131,8 @@ func prepareStatements(w *worker, n int) error {
 	var messages []pgproto3.FrontendMessage
 	for i := range 20 {
 		name := fmt.Sprintf("s%d_%d", n, i)
-		sql := fmt.Sprintf("SELECT %s '%s' FROM load.parent WHERE id = $1 -- %s", strings.Repeat("id + 1, ", 50), megabyte[:20_000], name)
+		sql := fmt.Sprintf("SELECT %s '%s' FROM load.parent WHERE id = $1 -- %s",
+			strings.Repeat("id + 1, ", 50), megabyte[:20_000], name)
 		messages = append(messages, &pgproto3.Parse{Name: name, Query: sql})
 	}
 

@@ -25,7 +25,12 @@ type Authority struct {
 // NewAuthority creates a CA in a directory.
 func NewAuthority(dir string) (*Authority, error) {
 	a := &Authority{dir: dir}
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: "authority"},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageCertSign,
+	}
 	return a, a.make("ca", template)
 }
 
@@ -39,7 +44,8 @@ func (a *Authority) Flags(name string, addrs ...string) ([]string, error) {
 		template.IPAddresses = append(template.IPAddresses, net.ParseIP(addr))
 	}
 
-	return []string{"--cluster-cert", a.file(name + ".pem"), "--cluster-key", a.file(name + ".key"), "--cluster-ca", a.file("ca.pem")},
+	return []string{"--cluster-cert", a.file(name + ".pem"), "--cluster-key", a.file(name + ".key"),
+			"--cluster-ca", a.file("ca.pem")},
 		a.make(name, template)
 }
 

@@ -19,7 +19,9 @@ func (l *Lab) DialLocal(ctx context.Context, node, port int) (net.Conn, error) {
 
 // ListenBeside listens on a TCP address in the network namespace of a process.
 func ListenBeside(pid int, addr string) (net.Listener, error) {
-	return inNamespace(fmt.Sprintf("/proc/%d/ns/net", pid), func() (net.Listener, error) { return net.Listen("tcp", addr) })
+	return inNamespace(fmt.Sprintf("/proc/%d/ns/net", pid), func() (net.Listener, error) {
+		return net.Listen("tcp", addr)
+	})
 }
 
 // inNamespace opens a socket in the network namespace that a file refers to.

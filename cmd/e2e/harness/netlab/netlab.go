@@ -68,7 +68,8 @@ func New(nodes int) (*Lab, error) {
 	}
 
 	l.name = fmt.Sprintf("sq%sx%d", strconv.FormatInt(int64(os.Getpid()), 36), l.net)
-	err = errors.Join(l.run("ip", "addr", "add", l.ClientAddr()+"/24", "dev", l.bridge()), l.run("ip", "link", "set", l.bridge(), "up"))
+	err = errors.Join(l.run("ip", "addr", "add", l.ClientAddr()+"/24", "dev", l.bridge()),
+		l.run("ip", "link", "set", l.bridge(), "up"))
 	for i := range nodes {
 		if err != nil {
 			break
@@ -132,10 +133,12 @@ func (l *Lab) Refuse(node, port int, from ...string) error {
 // resets all connections between the first two.
 func (l *Lab) Redirect(from, meant, reached int) error {
 	l.refusing[from] = true
-	return l.nftIn(from, fmt.Sprintf("add table ip lab; add chain ip lab route_to { type nat hook output priority -100; }; "+
-		"add rule ip lab route_to ip daddr %[1]s tcp flags == syn dnat to %[2]s; "+
-		"add chain ip lab out { type filter hook output priority 0; }; "+
-		"add rule ip lab out ip daddr %[1]s meta l4proto tcp reject with tcp reset", l.Addr(meant), l.Addr(reached)))
+	return l.nftIn(from,
+		fmt.Sprintf("add table ip lab; add chain ip lab route_to { type nat hook output priority -100; }; "+
+			"add rule ip lab route_to ip daddr %[1]s tcp flags == syn dnat to %[2]s; "+
+			"add chain ip lab out { type filter hook output priority 0; }; "+
+			"add rule ip lab out ip daddr %[1]s meta l4proto tcp reject with tcp reset",
+			l.Addr(meant), l.Addr(reached)))
 }
 
 // Reopen undoes all calls of Refuse and Redirect.
@@ -153,7 +156,8 @@ func (l *Lab) nftIn(node int, commands string) error {
 
 // Slow limits the bandwidth to a node, so that the packets sent to it queue up.
 func (l *Lab) Slow(node int) error {
-	return l.run("tc", "qdisc", "add", "dev", l.port(node), "root", "tbf", "rate", "400kbit", "burst", "8kbit", "latency", "500ms")
+	return l.run("tc", "qdisc", "add", "dev", l.port(node), "root", "tbf", "rate",
+		"400kbit", "burst", "8kbit", "latency", "500ms")
 }
 
 // Narrow limits each node's outgoing bandwidth to mbit Mbit/s. The limit includes responses to clients.

@@ -26,7 +26,8 @@ func (s *Server) InstallKeysExtension() error {
 
 	var share string
 	var supported bool
-	err = conn.QueryRow(ctx, `SELECT setting, current_setting('extension_destdir', true) IS NOT NULL FROM pg_config WHERE name = 'SHAREDIR'`).
+	err = conn.QueryRow(ctx,
+		`SELECT setting, current_setting('extension_destdir', true) IS NOT NULL FROM pg_config WHERE name = 'SHAREDIR'`).
 		Scan(&share, &supported)
 	if err = errors.Join(err, conn.Close(ctx)); err != nil {
 		return err

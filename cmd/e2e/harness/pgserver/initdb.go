@@ -41,7 +41,9 @@ func (s *Server) createData() error {
 		return err
 	}
 
-	return filepath.WalkDir(s.dataDir(), func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, giveToServer(path)) })
+	return filepath.WalkDir(s.dataDir(), func(path string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, giveToServer(path))
+	})
 }
 
 func (s *Server) initdb() error {

@@ -131,7 +131,8 @@ func ReportLines(tb testing.TB, postgres, seqd string) {
 	var differences []string
 	for i := range max(len(p), len(s)) {
 		if line(p, i) != line(s, i) {
-			differences = append(differences, fmt.Sprintf("line %d\n  PostgreSQL: %s\n  seqd:       %s", i+1, line(p, i), line(s, i)))
+			differences = append(differences, fmt.Sprintf("line %d\n  PostgreSQL: %s\n  seqd:       %s",
+				i+1, line(p, i), line(s, i)))
 		}
 	}
 

@@ -15,8 +15,8 @@ func (s *Server) Follow(primary *Server) error {
 		return err
 	}
 
-	err := s.run("pg_basebackup", "-h", primary.Host(), "-p", strconv.Itoa(primary.Port), "-U", "postgres", "-D", s.dataDir(),
-		"--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest")
+	err := s.run("pg_basebackup", "-h", primary.Host(), "-p", strconv.Itoa(primary.Port),
+		"-U", "postgres", "-D", s.dataDir(), "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest")
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,8 @@ func (s *Server) Upgrade() error {
 		func() error { return os.Rename(s.dataDir(), old) },
 		s.initdb,
 		func() error {
-			return s.run("pg_upgrade", "-b", s.bin, "-B", s.bin, "-d", old, "-D", s.dataDir(), "-U", "postgres", "--socketdir", s.dir, "--no-sync")
+			return s.run("pg_upgrade", "-b", s.bin, "-B", s.bin, "-d", old, "-D", s.dataDir(),
+				"-U", "postgres", "--socketdir", s.dir, "--no-sync")
 		},
 		s.Restart,
 	} {

@@ -79,7 +79,8 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 			verdict = s.judge(step.SQL, wanted[i], answers[i])
 		}
 		if verdict == Different {
-			text += fmt.Sprintf("\n  PostgreSQL:\n    %s\n  seqd:\n    %s\n", strings.Join(wanted[i], "\n    "), strings.Join(answers[i], "\n    "))
+			text += fmt.Sprintf("\n  PostgreSQL:\n    %s\n  seqd:\n    %s\n",
+				strings.Join(wanted[i], "\n    "), strings.Join(answers[i], "\n    "))
 		}
 
 		r.By[verdict] = append(r.By[verdict], text)
@@ -103,7 +104,12 @@ func toCase(statements []Statement) *scenario.Case {
 			if s.Connect != "-" {
 				user = s.Connect
 			}
-			c.Steps = append(c.Steps, &scenario.Step{Session: "A", Kind: scenario.Action, SQL: "disconnect", Line: s.Line})
+			c.Steps = append(c.Steps, &scenario.Step{
+				Session: "A",
+				Kind:    scenario.Action,
+				SQL:     "disconnect",
+				Line:    s.Line,
+			})
 			connect(s.Line)
 			continue
 		}
@@ -164,7 +170,9 @@ func broken(wanted, got []string, expected, took time.Duration) string {
 	return ""
 }
 
-func (s *Script) play(c *scenario.Case, on target.Target, isSeqd bool, took map[*scenario.Step]time.Duration) ([][]string, error) {
+func (s *Script) play(
+	c *scenario.Case, on target.Target, isSeqd bool, took map[*scenario.Step]time.Duration,
+) ([][]string, error) {
 	env, err := on.Fresh(false)
 	if err != nil {
 		return nil, err
@@ -173,7 +181,11 @@ func (s *Script) play(c *scenario.Case, on target.Target, isSeqd bool, took map[
 		return nil, errors.Join(err, env.Close())
 	}
 
-	answers, err := scenario.Run(c, env, scenario.Mode{Seqd: isSeqd, Record: true, Took: func(s *scenario.Step, d time.Duration) { took[s] = d }})
+	answers, err := scenario.Run(c, env, scenario.Mode{
+		Seqd:   isSeqd,
+		Record: true,
+		Took:   func(s *scenario.Step, d time.Duration) { took[s] = d },
+	})
 	for i := range answers {
 		answers[i] = withErrorLine(answers[i])
 	}

@@ -38,7 +38,8 @@ func (s *Script) judge(sql string, wanted, got []string) Verdict {
 		return Equal
 	case explained(wanted) && explained(got):
 		return OtherPlan
-	case message == "" && !ordersRows(sql) && slices.Equal(slices.Sorted(slices.Values(wanted)), slices.Sorted(slices.Values(got))):
+	case message == "" && !ordersRows(sql) &&
+		slices.Equal(slices.Sorted(slices.Values(wanted)), slices.Sorted(slices.Values(got))):
 		return Unordered
 	}
 

@@ -52,7 +52,8 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 // refused reports whether a statement failed with 0A000 (feature_not_supported).
 func refused(out []string) bool {
 	return slices.ContainsFunc(out, func(l string) bool {
-		return strings.HasPrefix(l, "ERROR: 0A000: ") || (strings.HasPrefix(l, "ErrorResponse ") && strings.Contains(l, `"Code":"0A000"`))
+		return strings.HasPrefix(l, "ERROR: 0A000: ") ||
+			(strings.HasPrefix(l, "ErrorResponse ") && strings.Contains(l, `"Code":"0A000"`))
 	})
 }
 

@@ -112,7 +112,8 @@ func TestRender(t *testing.T) {
 		&pgproto3.CommandComplete{CommandTag: []byte("SELECT 2")},
 		&pgproto3.ReadyForQuery{TxStatus: 'I'},
 		&pgproto3.NoticeResponse{Severity: "WARNING", SeverityUnlocalized: "WARNING", Code: "25P01", Message: "m"},
-		&pgproto3.ErrorResponse{Severity: "ERROR", SeverityUnlocalized: "ERROR", Code: "42601", Message: "two\nlines", Hint: "h", Position: 7, Line: 99},
+		&pgproto3.ErrorResponse{Severity: "ERROR", SeverityUnlocalized: "ERROR", Code: "42601",
+			Message: "two\nlines", Hint: "h", Position: 7, Line: 99},
 		&pgproto3.ReadyForQuery{TxStatus: 'E'},
 	} {
 		got = append(got, r.message(m)...)

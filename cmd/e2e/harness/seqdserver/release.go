@@ -18,7 +18,9 @@ var ErrNoHistory = errors.New("the sources of the release are not in the history
 
 // Release returns the seqd binary of an earlier commit. It is built from the Git history once, and then cached.
 func Release(commit string) (string, error) {
-	dir, err := Cached("release-"+commit, commit, func(dir string) error { return buildRelease(commit, filepath.Join(dir, "seqd")) })
+	dir, err := Cached("release-"+commit, commit, func(dir string) error {
+		return buildRelease(commit, filepath.Join(dir, "seqd"))
+	})
 	return filepath.Join(dir, "seqd"), err
 }
 

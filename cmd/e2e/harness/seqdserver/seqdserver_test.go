@@ -26,7 +26,8 @@ func TestStatusMatchesCommand(t *testing.T) {
 		out, err := c.Command(1-leader, "status")
 		must.OK(t, err)
 		out = strings.Join(strings.Fields(out), " ")
-		return strings.Contains(out, fmt.Sprintf("leader: %s term: %d ", NodeID(leader), term)) && strings.Contains(out, " voter ")
+		return strings.Contains(out, fmt.Sprintf("leader: %s term: %d ", NodeID(leader), term)) &&
+			strings.Contains(out, " voter ")
 	})
 }
 
@@ -38,7 +39,10 @@ func TestOnlyCompleteResultsAreCached(t *testing.T) {
 		err         error
 		want        string
 	}{
-		{"a", "partial", os.ErrInvalid, ""}, {"a", "first", nil, "first"}, {"a", "second", nil, "first"}, {"b", "other", nil, "other"},
+		{"a", "partial", os.ErrInvalid, ""},
+		{"a", "first", nil, "first"},
+		{"a", "second", nil, "first"},
+		{"b", "other", nil, "other"},
 	} {
 		dir, err := Cached("test", c.key, func(dir string) error {
 			return errors.Join(os.WriteFile(filepath.Join(dir, "file"), []byte(c.writes), 0o600), c.err)

@@ -77,7 +77,8 @@ func intercept(t *testing.T, operation func() error, onSync func(path string) sy
 func filterThread() (listener int, err error) {
 	// A signal would restart a waiting sync, which would then be reported twice.
 	var signals unix.Sigset_t
-	signals.Val[0] = 1<<(unix.SIGURG-1) | 1<<(unix.SIGCHLD-1) | 1<<(unix.SIGPROF-1) | 1<<(unix.SIGWINCH-1) | 1<<(unix.SIGPIPE-1)
+	signals.Val[0] = 1<<(unix.SIGURG-1) | 1<<(unix.SIGCHLD-1) | 1<<(unix.SIGPROF-1) |
+		1<<(unix.SIGWINCH-1) | 1<<(unix.SIGPIPE-1)
 	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &signals, nil); err != nil {
 		return 0, err
 	}
@@ -94,7 +95,8 @@ func filterThread() (listener int, err error) {
 	}
 
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, uintptr(unsafe.Pointer(&program)))
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
+		unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, uintptr(unsafe.Pointer(&program)))
 	if errno != 0 {
 		return 0, errno
 	}

@@ -51,10 +51,18 @@ func wantAll(t *testing.T, env, want []string) {
 }
 
 var (
-	switches = []string{"PATH=/bin", "SEQD_SEED=7", "SEQD_REQUIRE_ROOT=1", "SEQD_PG_DSN=postgres://127.0.0.1/x", "FAULTS=pause"}
-	harmful  = []string{
-		"PGSSLMODE=require", "DATABASE_URL=postgres://127.0.0.1/shop", "REPORTS=host=127.0.0.1 dbname=shop", "DB_HOST=127.0.0.1",
-		"SEQD_LISTEN=127.0.0.1:1", "SEQD_BENCH_TIME=1s", "http_proxy=http://127.0.0.1:1", "PSQLRC=/etc/psqlrc",
+	switches = []string{
+		"PATH=/bin", "SEQD_SEED=7", "SEQD_REQUIRE_ROOT=1", "SEQD_PG_DSN=postgres://127.0.0.1/x", "FAULTS=pause",
+	}
+	harmful = []string{
+		"PGSSLMODE=require",
+		"DATABASE_URL=postgres://127.0.0.1/shop",
+		"REPORTS=host=127.0.0.1 dbname=shop",
+		"DB_HOST=127.0.0.1",
+		"SEQD_LISTEN=127.0.0.1:1",
+		"SEQD_BENCH_TIME=1s",
+		"http_proxy=http://127.0.0.1:1",
+		"PSQLRC=/etc/psqlrc",
 	}
 )
 

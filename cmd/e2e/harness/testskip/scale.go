@@ -32,7 +32,8 @@ func Check() error {
 func parseSeed() (uint64, error) {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(SeedEnv), "1"), 10, 63)
 	if err != nil {
-		return 0, fmt.Errorf("%s is %q, but must be a whole number from 0 to %d", SeedEnv, os.Getenv(SeedEnv), math.MaxInt64)
+		return 0, fmt.Errorf("%s is %q, but must be a whole number from 0 to %d",
+			SeedEnv, os.Getenv(SeedEnv), math.MaxInt64)
 	}
 	return seed, nil
 }
@@ -45,7 +46,8 @@ func parseScale() (factor float64, set bool, err error) {
 
 	factor, err = strconv.ParseFloat(text, 64)
 	if err != nil || !(factor >= 0 && factor <= maxScale) {
-		return 0, false, fmt.Errorf("%s is %q, but must be sample, full, or a factor from 0 to %.0f, such as 10 or 0.5", ScaleEnv, text, maxScale)
+		return 0, false, fmt.Errorf("%s is %q, but must be sample, full, or a factor from 0 to %.0f, such as 10 or 0.5",
+			ScaleEnv, text, maxScale)
 	}
 
 	return factor, true, nil

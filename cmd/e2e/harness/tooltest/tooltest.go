@@ -21,9 +21,14 @@ import (
 
 // The tests share these servers. Each test has its own databases.
 var (
-	SharedPostgres = pgserver.Shared(pgserver.Options{Settings: map[string]string{"wal_level": "logical", "wal_writer_delay": "10ms"}})
-	SharedSeqd     = seqdserver.Shared(func() (*seqdserver.Server, error) { return seqdserver.Start(seqdserver.Options{}) })
-	databases      atomic.Int64
+	SharedPostgres = pgserver.Shared(pgserver.Options{Settings: map[string]string{
+		"wal_level":        "logical",
+		"wal_writer_delay": "10ms",
+	}})
+	SharedSeqd = seqdserver.Shared(func() (*seqdserver.Server, error) {
+		return seqdserver.Start(seqdserver.Options{})
+	})
+	databases atomic.Int64
 )
 
 // Database is a test's database, with a superuser's connection to it.

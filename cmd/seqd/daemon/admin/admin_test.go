@@ -64,11 +64,23 @@ func TestServer(t *testing.T) {
 
 	s.LogWritten(3 * time.Millisecond)
 	_, body := get("/metrics")
-	for _, want := range []string{"seqd_raft_term 3\n", "seqd_raft_apply_lag 2\n", "seqd_raft_leader 1\n", "seqd_sessions 2\n", "seqd_values_total 41\n",
-		`seqd_errors_total{class="42"} 5` + "\n", `seqd_info{leader="a",version="1"} 1` + "\n", "seqd_log_write_seconds_count 1\n",
-		"seqd_table_memory_bytes 12\n", "seqd_table_memory_limit_bytes +Inf\n", "go_goroutines ",
-		"seqd_disk_free_bytes 5\n", `seqd_follower_answers{node="b"} 1`, `seqd_follower_behind_entries{node="b"} 4`,
-		`seqd_certificate_expiry_timestamp_seconds{for="clients"} 77` + "\n"} {
+	for _, want := range []string{
+		"seqd_raft_term 3\n",
+		"seqd_raft_apply_lag 2\n",
+		"seqd_raft_leader 1\n",
+		"seqd_sessions 2\n",
+		"seqd_values_total 41\n",
+		`seqd_errors_total{class="42"} 5` + "\n",
+		`seqd_info{leader="a",version="1"} 1` + "\n",
+		"seqd_log_write_seconds_count 1\n",
+		"seqd_table_memory_bytes 12\n",
+		"seqd_table_memory_limit_bytes +Inf\n",
+		"go_goroutines ",
+		"seqd_disk_free_bytes 5\n",
+		`seqd_follower_answers{node="b"} 1`,
+		`seqd_follower_behind_entries{node="b"} 4`,
+		`seqd_certificate_expiry_timestamp_seconds{for="clients"} 77` + "\n",
+	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("no %q in the metrics", want)
 		}
@@ -154,8 +166,17 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 	for _, tt := range []struct {
 		path string
 		code int
-	}{{"/healthz", 200}, {"/readyz", 200}, {"/metrics", 200}, {"/debug/pprof/", 403}, {"/debug/pprof/cmdline", 403}, {"/debug/pprof/heap", 403},
-		{"/debug/pprof/profile?seconds=1", 403}, {"/debug/pprof/symbol", 403}, {"/debug/pprof/trace", 403}} {
+	}{
+		{"/healthz", 200},
+		{"/readyz", 200},
+		{"/metrics", 200},
+		{"/debug/pprof/", 403},
+		{"/debug/pprof/cmdline", 403},
+		{"/debug/pprof/heap", 403},
+		{"/debug/pprof/profile?seconds=1", 403},
+		{"/debug/pprof/symbol", 403},
+		{"/debug/pprof/trace", 403},
+	} {
 		if _, err := io.WriteString(conn, "GET "+tt.path+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +187,8 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 		}
 
 		body, err := io.ReadAll(r.Body)
-		if r.StatusCode != tt.code || err != nil || (tt.code == 403 && !strings.Contains(string(body), "not for user "+otheruser.Nobody.String())) {
+		if r.StatusCode != tt.code || err != nil ||
+			(tt.code == 403 && !strings.Contains(string(body), "not for user "+otheruser.Nobody.String())) {
 			t.Errorf("%s: %d %q, want %d", tt.path, r.StatusCode, body, tt.code)
 		}
 	}

@@ -20,13 +20,18 @@ func archiveDesc(name, help string) *prometheus.Desc {
 }
 
 var (
-	archiveAttachedDesc    = archiveDesc("attached", "1 if the archive covers the cluster, otherwise 0. Absent without an archive.")
+	archiveAttachedDesc = archiveDesc("attached",
+		"1 if the archive covers the cluster, otherwise 0. Absent without an archive.")
 	archiveProblemDesc     = archiveDesc("problem", "1 if this node reports a problem with the archive, otherwise 0.")
-	archiveUnavailableDesc = archiveDesc("unavailable", "1 if writes to the archive have failed for five seconds, otherwise 0.")
-	archiveAgeDesc         = archiveDesc("age_seconds", "Seconds since the last successful write to the archive began.")
-	archiveLastsDesc       = archiveDesc("margin_seconds", "Estimated seconds until the first sequence stops if nothing more is archived; +Inf if none is in use.")
+	archiveUnavailableDesc = archiveDesc("unavailable",
+		"1 if writes to the archive have failed for five seconds, otherwise 0.")
+	archiveAgeDesc   = archiveDesc("age_seconds", "Seconds since the last successful write to the archive began.")
+	archiveLastsDesc = archiveDesc("margin_seconds",
+		"Estimated seconds until the first sequence stops if nothing more is archived; +Inf if none is in use.")
 
-	archiveDescs = []*prometheus.Desc{archiveAttachedDesc, archiveProblemDesc, archiveUnavailableDesc, archiveAgeDesc, archiveLastsDesc}
+	archiveDescs = []*prometheus.Desc{
+		archiveAttachedDesc, archiveProblemDesc, archiveUnavailableDesc, archiveAgeDesc, archiveLastsDesc,
+	}
 )
 
 // collect emits the archive's metrics, or nothing if a is nil.

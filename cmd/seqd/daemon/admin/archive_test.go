@@ -16,8 +16,11 @@ func TestArchiveMetrics(t *testing.T) {
 	for want, a := range map[string]*Archive{
 		"":                     nil,
 		"attached 0,problem 1": {ArchiveStatus: peer.ArchiveStatus{State: peer.ArchiveAttaching, Problem: "denied"}},
-		"age_seconds 0,attached 1,margin_seconds +Inf,problem 0,unavailable 0": {ArchiveStatus: peer.ArchiveStatus{State: peer.ArchiveAttached}, Lasts: math.Inf(1)},
-		"age_seconds 60,attached 1,margin_seconds 90,problem 1,unavailable 1":  {ArchiveStatus: outage, Lasts: 90},
+		"age_seconds 0,attached 1,margin_seconds +Inf,problem 0,unavailable 0": {
+			ArchiveStatus: peer.ArchiveStatus{State: peer.ArchiveAttached},
+			Lasts:         math.Inf(1),
+		},
+		"age_seconds 60,attached 1,margin_seconds 90,problem 1,unavailable 1": {ArchiveStatus: outage, Lasts: 90},
 	} {
 		state := State{Archive: func() *Archive { return a }}
 		_, text := request(state, "/metrics")

@@ -33,83 +33,150 @@ func boolValue(b bool) float64 {
 
 var metrics = []metric{
 	gauge("sessions", "Number of client sessions.", func(s *State) float64 { return float64(s.Sessions) }),
-	gauge("connections_pending", "Number of connections that have not completed authentication.", func(s *State) float64 { return float64(s.Pending) }),
-	counter("connections", "Total number of client connections accepted.", func(s *State) float64 { return float64(s.Accepted) }),
-	counter("statements", "Total number of statements started.", func(s *State) float64 { return float64(s.Statements) }),
-	counter("values", "Total number of sequence values allocated to sessions on this node.", func(s *State) float64 { return float64(s.Values) }),
+	gauge("connections_pending", "Number of connections that have not completed authentication.",
+		func(s *State) float64 { return float64(s.Pending) }),
+	counter("connections", "Total number of client connections accepted.",
+		func(s *State) float64 { return float64(s.Accepted) }),
+	counter("statements", "Total number of statements started.",
+		func(s *State) float64 { return float64(s.Statements) }),
+	counter("values", "Total number of sequence values allocated to sessions on this node.",
+		func(s *State) float64 { return float64(s.Values) }),
 	gauge("raft_term", "Current Raft term of this node.", func(s *State) float64 { return float64(s.Term) }),
-	gauge("raft_leader", "1 if this node is the leader and can allocate values, otherwise 0.", func(s *State) float64 { return boolValue(s.Leads) }),
-	gauge("raft_leader_silence_seconds", "Seconds since this node last heard from a leader; 0 on the leader.", func(s *State) float64 {
-		if s.Silence == math.MaxInt64 {
-			return math.Inf(1)
-		}
-		return s.Silence.Seconds()
-	}),
-	gauge("raft_last_index", "Index of the last entry in this node's Raft log.", func(s *State) float64 { return float64(s.LastIndex) }),
-	gauge("raft_commit_index", "Index of the last Raft log entry that this node knows to be committed.", func(s *State) float64 { return float64(s.Commit) }),
-	gauge("raft_applied_index", "Index of the last Raft log entry that this node has applied.", func(s *State) float64 { return float64(s.Applied) }),
-	gauge("raft_apply_lag", "Number of Raft log entries that are committed but not yet applied on this node.", func(s *State) float64 {
-		return float64(s.Commit - min(s.Commit, s.Applied))
-	}),
-	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot.", func(s *State) float64 { return float64(s.Snapshot) }),
-	gauge("data_at_risk", "1 if a file that this node needs for a restart has been deleted or replaced, or its snapshots keep failing, otherwise 0.", func(s *State) float64 { return boolValue(s.DataAtRisk) }),
-	gauge("replicas_differ", "1 if this node's data has differed from another node's, otherwise 0.", func(s *State) float64 { return boolValue(s.ReplicasDiffer) }),
-	gauge("replicas_compared_timestamp_seconds", "Time of this process's last comparison with another node, in Unix seconds, or 0.", func(s *State) float64 {
-		return float64(max(0, s.ReplicasCompared.Unix()))
-	}),
-	gauge("last_backup_timestamp_seconds", "Time of this node's last completed backup, in Unix seconds, or 0.", func(s *State) float64 { return float64(s.LastBackup) }),
-	gauge("lease_held", "1 if this node holds the leader lease, which lets it allocate values from memory. An idle leader lets the lease expire.", func(s *State) float64 { return boolValue(s.Lease) }),
-	gauge("log_stalled", "1 if writes to the Raft log are blocked because the disk is full, otherwise 0.", func(s *State) float64 { return boolValue(s.Stalled) }),
-	counter("log_entries", "Total number of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogEntries) }),
-	counter("log_bytes", "Total bytes of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogBytes) }),
-	counter("log_syncs", "Total number of fsync calls on the Raft log.", func(s *State) float64 { return float64(s.LogSyncs) }),
-	counter("server_log_dropped_lines", "Total number of lines that are missing from the server log, because standard error was blocked, too slow or failing.", func(s *State) float64 { return float64(s.DroppedLines) }),
-	counter("refills", "Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.", func(s *State) float64 { return float64(s.Refills) }),
-	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
-	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
-	gauge("audit_memory_bytes", "Memory used by the records of the allocation audit, in bytes.", func(s *State) float64 { return float64(s.AuditBytes) }),
-	gauge("audit_memory_limit_bytes", "Memory limit for the records of the allocation audit, in bytes. It is half of --catalog-memory, or less if definitions need the memory.", func(s *State) float64 { return float64(s.AuditLimit) }),
+	gauge("raft_leader", "1 if this node is the leader and can allocate values, otherwise 0.",
+		func(s *State) float64 { return boolValue(s.Leads) }),
+	gauge("raft_leader_silence_seconds", "Seconds since this node last heard from a leader; 0 on the leader.",
+		func(s *State) float64 {
+			if s.Silence == math.MaxInt64 {
+				return math.Inf(1)
+			}
+			return s.Silence.Seconds()
+		}),
+	gauge("raft_last_index", "Index of the last entry in this node's Raft log.",
+		func(s *State) float64 { return float64(s.LastIndex) }),
+	gauge("raft_commit_index", "Index of the last Raft log entry that this node knows to be committed.",
+		func(s *State) float64 { return float64(s.Commit) }),
+	gauge("raft_applied_index", "Index of the last Raft log entry that this node has applied.",
+		func(s *State) float64 { return float64(s.Applied) }),
+	gauge("raft_apply_lag", "Number of Raft log entries that are committed but not yet applied on this node.",
+		func(s *State) float64 {
+			return float64(s.Commit - min(s.Commit, s.Applied))
+		}),
+	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot.",
+		func(s *State) float64 { return float64(s.Snapshot) }),
+	gauge("data_at_risk", "1 if a file that this node needs for a restart has been deleted or replaced, or its snapshots keep failing, otherwise 0.",
+		func(s *State) float64 { return boolValue(s.DataAtRisk) }),
+	gauge("replicas_differ", "1 if this node's data has differed from another node's, otherwise 0.",
+		func(s *State) float64 { return boolValue(s.ReplicasDiffer) }),
+	gauge("replicas_compared_timestamp_seconds",
+		"Time of this process's last comparison with another node, in Unix seconds, or 0.", func(s *State) float64 {
+			return float64(max(0, s.ReplicasCompared.Unix()))
+		}),
+	gauge("last_backup_timestamp_seconds", "Time of this node's last completed backup, in Unix seconds, or 0.",
+		func(s *State) float64 { return float64(s.LastBackup) }),
+	gauge("lease_held", "1 if this node holds the leader lease, which lets it allocate values from memory. An idle leader lets the lease expire.",
+		func(s *State) float64 { return boolValue(s.Lease) }),
+	gauge("log_stalled", "1 if writes to the Raft log are blocked because the disk is full, otherwise 0.",
+		func(s *State) float64 { return boolValue(s.Stalled) }),
+	counter("log_entries", "Total number of entries written to this node's Raft log.",
+		func(s *State) float64 { return float64(s.LogEntries) }),
+	counter("log_bytes", "Total bytes of entries written to this node's Raft log.",
+		func(s *State) float64 { return float64(s.LogBytes) }),
+	counter("log_syncs", "Total number of fsync calls on the Raft log.",
+		func(s *State) float64 { return float64(s.LogSyncs) }),
+	counter("server_log_dropped_lines",
+		"Total number of lines that are missing from the server log, because standard error was blocked, too slow or failing.",
+		func(s *State) float64 { return float64(s.DroppedLines) }),
+	counter("refills",
+		"Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.",
+		func(s *State) float64 { return float64(s.Refills) }),
+	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.",
+		func(s *State) float64 { return float64(s.CatalogBytes) }),
+	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.",
+		func(s *State) float64 { return float64(s.CatalogLimit) }),
+	gauge("audit_memory_bytes", "Memory used by the records of the allocation audit, in bytes.",
+		func(s *State) float64 { return float64(s.AuditBytes) }),
+	gauge("audit_memory_limit_bytes",
+		"Memory limit for the records of the allocation audit, in bytes. It is half of --catalog-memory, or less if definitions need the memory.",
+		func(s *State) float64 { return float64(s.AuditLimit) }),
 	gauge("keys", "Number of per-key counters in all sequences.", func(s *State) float64 { return float64(s.Keys) }),
-	gauge("key_requests", "Number of request IDs stored in all sequences.", func(s *State) float64 { return float64(s.Requests) }),
-	gauge("sequences_suspended", "Number of sequences whose per-key counters are suspended, so that nextval calls that pass a key fail.", func(s *State) float64 { return float64(s.suspended) }),
-	gauge("key_memory_bytes", "Memory used by per-key counters and stored request IDs, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
-	gauge("key_memory_limit_bytes", "Memory limit for per-key counters and stored request IDs (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
-	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
-	gauge("table_memory_limit_bytes", "Memory limit for the rows of all tables (--table-memory), in bytes; +Inf if there is no limit.", func(s *State) float64 {
-		if s.TableLimit == 0 {
-			return math.Inf(1)
-		}
-		return float64(s.TableLimit)
-	}),
-	gauge("session_memory_bytes", "Memory charged to all sessions, in bytes.", func(s *State) float64 { return float64(s.SessionBytes) }),
-	gauge("session_memory_limit_bytes", "Memory limit for all sessions, in bytes. seqd lowers the limit below --query-memory while the server's memory is nearly full.", func(s *State) float64 { return float64(s.SessionLimit) }),
-	counter("memory_rejections", "Total number of requests that were rejected because the sessions had reached their memory limit.", func(s *State) float64 { return float64(s.MemoryRejections) }),
-	counter("memory_victims", "Total number of statements canceled and sessions terminated to free memory.", func(s *State) float64 { return float64(s.MemoryVictims) }),
-	gauge("memory_limit_bytes", "Memory of the machine, or the cgroup limit if that is lower, in bytes.", func(s *State) float64 { return float64(s.MemoryLimit) }),
-	gauge("sequences_ending", "Number of sequences that have reached --warn-used or --warn-ending. Always 0 on followers.", func(s *State) float64 { return float64(s.ending) }),
-	counter("reserved_values", "Total number of sequence values that this node, as leader, reserved in the Raft log.", func(s *State) float64 { return float64(s.Reserved) }),
+	gauge("key_requests", "Number of request IDs stored in all sequences.",
+		func(s *State) float64 { return float64(s.Requests) }),
+	gauge("sequences_suspended",
+		"Number of sequences whose per-key counters are suspended, so that nextval calls that pass a key fail.",
+		func(s *State) float64 { return float64(s.suspended) }),
+	gauge("key_memory_bytes", "Memory used by per-key counters and stored request IDs, in bytes.",
+		func(s *State) float64 { return float64(s.KeyBytes) }),
+	gauge("key_memory_limit_bytes",
+		"Memory limit for per-key counters and stored request IDs (--key-memory), in bytes.",
+		func(s *State) float64 { return float64(s.KeyLimit) }),
+	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.",
+		func(s *State) float64 { return float64(s.TableBytes) }),
+	gauge("table_memory_limit_bytes",
+		"Memory limit for the rows of all tables (--table-memory), in bytes; +Inf if there is no limit.",
+		func(s *State) float64 {
+			if s.TableLimit == 0 {
+				return math.Inf(1)
+			}
+			return float64(s.TableLimit)
+		}),
+	gauge("session_memory_bytes", "Memory charged to all sessions, in bytes.",
+		func(s *State) float64 { return float64(s.SessionBytes) }),
+	gauge("session_memory_limit_bytes",
+		"Memory limit for all sessions, in bytes. seqd lowers the limit below --query-memory while the server's memory is nearly full.",
+		func(s *State) float64 { return float64(s.SessionLimit) }),
+	counter("memory_rejections",
+		"Total number of requests that were rejected because the sessions had reached their memory limit.",
+		func(s *State) float64 { return float64(s.MemoryRejections) }),
+	counter("memory_victims", "Total number of statements canceled and sessions terminated to free memory.",
+		func(s *State) float64 { return float64(s.MemoryVictims) }),
+	gauge("memory_limit_bytes", "Memory of the machine, or the cgroup limit if that is lower, in bytes.",
+		func(s *State) float64 { return float64(s.MemoryLimit) }),
+	gauge("sequences_ending",
+		"Number of sequences that have reached --warn-used or --warn-ending. Always 0 on followers.",
+		func(s *State) float64 { return float64(s.ending) }),
+	counter("reserved_values", "Total number of sequence values that this node, as leader, reserved in the Raft log.",
+		func(s *State) float64 { return float64(s.Reserved) }),
 }
 
 var (
-	reasonDesc  = prometheus.NewDesc("seqd_unavailable", "1 if this node cannot allocate values for the given reason, otherwise 0. At most one reason is 1.", []string{"reason"}, nil)
-	errorsDesc  = prometheus.NewDesc("seqd_errors_total", "Total number of errors returned to clients, by SQLSTATE class.", []string{"class"}, nil)
-	answersDesc = prometheus.NewDesc("seqd_follower_answers", "1 if the follower responds to the leader, otherwise 0.", []string{"node"}, nil)
-	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries.", []string{"node"}, nil)
-	freeDesc    = prometheus.NewDesc("seqd_disk_free_bytes", "Free space on the file system of the data directory, in bytes.", nil, nil)
-	sizeDesc    = prometheus.NewDesc("seqd_disk_size_bytes", "Size of the file system of the data directory, in bytes.", nil, nil)
-	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Earliest expiry time in a TLS certificate chain of this node, including its CA (for client connections or for the cluster port), in Unix seconds.", []string{"for"}, nil)
-	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that has been used.")
-	leftDesc    = sequenceDesc("values_left", "Number of values left in the sequence.")
-	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
-	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
-	endingDesc  = sequenceDesc("ending", "1 if the sequence has reached --warn-used or --warn-ending, otherwise 0.")
-	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
-	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used.")
-	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced per-key counter.")
-	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if the usage of one of the sequence's per-key counters has reached the --warn-used percentage, otherwise 0.")
-	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
-	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower.", []string{"node", "address"}, nil)
-	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
+	reasonDesc = prometheus.NewDesc("seqd_unavailable",
+		"1 if this node cannot allocate values for the given reason, otherwise 0. At most one reason is 1.",
+		[]string{"reason"}, nil)
+	errorsDesc = prometheus.NewDesc("seqd_errors_total",
+		"Total number of errors returned to clients, by SQLSTATE class.", []string{"class"}, nil)
+	answersDesc = prometheus.NewDesc("seqd_follower_answers",
+		"1 if the follower responds to the leader, otherwise 0.", []string{"node"}, nil)
+	behindDesc = prometheus.NewDesc("seqd_follower_behind_entries",
+		"Replication lag of the follower, in Raft log entries.", []string{"node"}, nil)
+	freeDesc = prometheus.NewDesc("seqd_disk_free_bytes",
+		"Free space on the file system of the data directory, in bytes.", nil, nil)
+	sizeDesc = prometheus.NewDesc("seqd_disk_size_bytes",
+		"Size of the file system of the data directory, in bytes.", nil, nil)
+	expiryDesc = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds",
+		"Earliest expiry time in a TLS certificate chain of this node, including its CA (for client connections or for the cluster port), in Unix seconds.",
+		[]string{"for"}, nil)
+	usedDesc = sequenceDesc("used_ratio", "Fraction of the sequence's values that has been used.")
+	leftDesc = sequenceDesc("values_left", "Number of values left in the sequence.")
+	rateDesc = sequenceDesc("values_per_second",
+		"Values allocated from the sequence per second, averaged over about one minute.")
+	lastsDesc = sequenceDesc("lasts_seconds",
+		"Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
+	endingDesc = sequenceDesc("ending", "1 if the sequence has reached --warn-used or --warn-ending, otherwise 0.")
+	aheadDesc  = sequenceDesc("ahead_of_clock_seconds",
+		"Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
+	keyUsedDesc = sequenceDesc("key_used_ratio",
+		"Fraction of the sequence's range that its most advanced per-key counter has used.")
+	keyLeftDesc = sequenceDesc("key_values_left",
+		"Number of values left for the sequence's most advanced per-key counter.")
+	keyNearDesc = sequenceDesc("key_nearly_exhausted",
+		"1 if the usage of one of the sequence's per-key counters has reached the --warn-used percentage, otherwise 0.")
+	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds",
+		"Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
+	addressDesc = prometheus.NewDesc("seqd_follower_info",
+		"Always 1. The labels give the ID and the cluster address of a follower.", []string{"node", "address"}, nil)
+	infoDesc = prometheus.NewDesc("seqd_info",
+		"Always 1. The labels give the seqd version and the leader known to this node.",
+		[]string{"version", "leader"}, nil)
 )
 
 func sequenceDesc(name, help string) *prometheus.Desc {
@@ -125,7 +192,9 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 		to <- m.desc
 	}
 
-	for _, d := range []*prometheus.Desc{reasonDesc, errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{reasonDesc, errorsDesc, answersDesc, behindDesc, freeDesc,
+		sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc,
+		keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 

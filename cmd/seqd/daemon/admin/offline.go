@@ -73,14 +73,22 @@ func (o *Offline) shown() []*OfflineSequence {
 }
 
 var (
-	offlineCountDesc       = prometheus.NewDesc("seqd_offline_sequences", "Number of sequences that have the option offline.", nil, nil)
-	offlineLeastDesc       = prometheus.NewDesc("seqd_offline_remaining_seconds", "Seconds for which this node could continue to serve all offline sequences without a leader.", nil, nil)
-	offlineSmallDesc       = prometheus.NewDesc("seqd_offline_caches_too_small", "Number of offline sequences whose cached values on this node would run out before the offline period ends.", nil, nil)
-	offlineUnconfirmedDesc = prometheus.NewDesc("seqd_offline_unconfirmed_changes", "Number of committed changes to offline sequences, and node removals, that some node has not confirmed yet. A node whose offline lease has expired does not count.", nil, nil)
-	offlineRemainingDesc   = sequenceDesc("offline_remaining_seconds", "Seconds for which this node could continue to serve the sequence without a leader.")
-	offlinePeriodDesc      = sequenceDesc("offline_period_seconds", "The sequence's offline period, in seconds.")
-	offlineCacheDesc       = sequenceDesc("offline_cache_seconds", "Seconds for which this node's cache would last at the allocation rate of the whole cluster, up to 1.25 offline periods.")
-	offlineValuesDesc      = sequenceDesc("offline_cached_values", "Number of the sequence's values in this node's cache. They are skipped if the node crashes.")
+	offlineCountDesc = prometheus.NewDesc("seqd_offline_sequences",
+		"Number of sequences that have the option offline.", nil, nil)
+	offlineLeastDesc = prometheus.NewDesc("seqd_offline_remaining_seconds",
+		"Seconds for which this node could continue to serve all offline sequences without a leader.", nil, nil)
+	offlineSmallDesc = prometheus.NewDesc("seqd_offline_caches_too_small",
+		"Number of offline sequences whose cached values on this node would run out before the offline period ends.",
+		nil, nil)
+	offlineUnconfirmedDesc = prometheus.NewDesc("seqd_offline_unconfirmed_changes",
+		"Number of committed changes to offline sequences, and node removals, that some node has not confirmed yet. A node whose offline lease has expired does not count.", nil, nil)
+	offlineRemainingDesc = sequenceDesc("offline_remaining_seconds",
+		"Seconds for which this node could continue to serve the sequence without a leader.")
+	offlinePeriodDesc = sequenceDesc("offline_period_seconds", "The sequence's offline period, in seconds.")
+	offlineCacheDesc  = sequenceDesc("offline_cache_seconds",
+		"Seconds for which this node's cache would last at the allocation rate of the whole cluster, up to 1.25 offline periods.")
+	offlineValuesDesc = sequenceDesc("offline_cached_values",
+		"Number of the sequence's values in this node's cache. They are skipped if the node crashes.")
 
 	offlineDescs = []*prometheus.Desc{offlineCountDesc, offlineLeastDesc, offlineSmallDesc, offlineUnconfirmedDesc,
 		offlineRemainingDesc, offlinePeriodDesc, offlineCacheDesc, offlineValuesDesc}
@@ -131,9 +139,11 @@ func offlineReadiness(s State) (status int, text string) {
 			if x.Lease <= 0 {
 				problem = "has no valid offline lease"
 			}
-			return status, fmt.Sprintf("%s; sequence %q in database %q %s", text, x.Schema+"."+x.Name, x.Database, problem)
+			return status, fmt.Sprintf("%s; sequence %q in database %q %s",
+				text, x.Schema+"."+x.Name, x.Database, problem)
 		}
 	}
 
-	return http.StatusOK, fmt.Sprintf("ok: can serve offline sequences for %v; %s", o.remaining().Round(100*time.Millisecond), text)
+	return http.StatusOK, fmt.Sprintf("ok: can serve offline sequences for %v; %s",
+		o.remaining().Round(100*time.Millisecond), text)
 }

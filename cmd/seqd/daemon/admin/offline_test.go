@@ -52,16 +52,24 @@ func TestOfflineReadiness(t *testing.T) {
 		{withOffline(down, 0), "503 no quorum", "503 no quorum"},
 		{withOffline(State{Leads: true}, 0, offlineSequence("new", 0, 0)), "200 ok: leads", "200 ok: leads"},
 		{withOffline(down, 0, good), "503 no quorum", "200 ok: can serve offline sequences for 20s; no quorum"},
-		{withOffline(down, 0, good, offlineSequence("low", 20, 3)), "503 no quorum", "200 ok: can serve offline sequences for 3s; no quorum"},
+		{withOffline(down, 0, good, offlineSequence("low", 20, 3)), "503 no quorum",
+			"200 ok: can serve offline sequences for 3s; no quorum"},
 		{withOffline(down, 0, good, offlineSequence("expired", 0, 35)), "503 no quorum",
 			`503 no quorum; sequence "s.expired" in database "d" has no valid offline lease`},
 		{withOffline(down, 0, good, offlineSequence("\x1b\n", 20, 0)), "503 no quorum",
 			`503 no quorum; sequence "s.\x1b\n" in database "d" has no cached values`},
-		{withOffline(State{Health: peer.Health{Reason: peer.ReasonStopping, Detail: "the server is shutting down"}}, 0, good),
+		{withOffline(State{Health: peer.Health{Reason: peer.ReasonStopping, Detail: "the server is shutting down"}}, 0,
+			good),
 			"503 the server is shutting down", "503 the server is shutting down"},
-		{withOffline(State{CatchingUp: true, Health: peer.Health{Reason: peer.ReasonNoLeader, Detail: "no leader"}}, 0, good), "503 no leader", "503 no leader"},
+		{withOffline(State{CatchingUp: true, Health: peer.Health{Reason: peer.ReasonNoLeader, Detail: "no leader"}}, 0,
+			good),
+			"503 no leader", "503 no leader"},
 	} {
-		for path, want := range map[string]string{"/readyz": c.plain, "/readyz?offline": c.offline, "/readyz?offline=": c.offline} {
+		for path, want := range map[string]string{
+			"/readyz":          c.plain,
+			"/readyz?offline":  c.offline,
+			"/readyz?offline=": c.offline,
+		} {
 			if code, body := request(c.state, path); fmt.Sprint(code, " ", body) != want+"\n" {
 				t.Errorf("%s: %d %q, want %q", path, code, body, want)
 			}
@@ -91,7 +99,8 @@ func TestOfflineMetrics(t *testing.T) {
 	if got := offlineSamples(withOffline(State{}, 0)); got != nil {
 		t.Errorf("without the option: %q", got)
 	}
-	if got := offlineSamples(withOffline(State{}, 1)); !slices.Equal(got, []string{"seqd_offline_unconfirmed_changes 1"}) {
+	if got := offlineSamples(withOffline(State{}, 1)); !slices.Equal(got,
+		[]string{"seqd_offline_unconfirmed_changes 1"}) {
 		t.Errorf("after the last offline sequence was dropped: %q", got)
 	}
 
@@ -102,7 +111,10 @@ func TestOfflineMetrics(t *testing.T) {
 	state := withOffline(State{}, 2, small, enough, offlineSequence("refilling", 29, 9))
 	got := offlineSamples(state)
 	for _, want := range []string{
-		"seqd_offline_sequences 3", "seqd_offline_remaining_seconds 4", "seqd_offline_caches_too_small 1", "seqd_offline_unconfirmed_changes 2",
+		"seqd_offline_sequences 3",
+		"seqd_offline_remaining_seconds 4",
+		"seqd_offline_caches_too_small 1",
+		"seqd_offline_unconfirmed_changes 2",
 		`seqd_sequence_offline_remaining_seconds{database="d",schema="s",sequence="small"} 4`,
 		`seqd_sequence_offline_remaining_seconds{database="d",schema="s",sequence="enough"} 29`,
 		`seqd_sequence_offline_cache_seconds{database="d",schema="s",sequence="enough"} 31`,
@@ -139,7 +151,8 @@ func TestOfflineCardinality(t *testing.T) {
 	}
 
 	series := strings.Join(scrapes[0], " ")
-	if len(scrapes[0]) != 4+4*maxOfflineShown || !strings.Contains(series, "s9998") || !strings.Contains(series, "s9999") {
+	if len(scrapes[0]) != 4+4*maxOfflineShown || !strings.Contains(series, "s9998") ||
+		!strings.Contains(series, "s9999") {
 		t.Errorf("%d time series: %s", len(scrapes[0]), series)
 	}
 	if !slices.Equal(scrapes[0], scrapes[1]) {

@@ -53,9 +53,17 @@ func (a *Archive) problems() (all []problem) {
 		switch name := "Sequence " + visible(a.Sequence) + " in database " + visible(a.Database); {
 		case a.Sequence == "":
 		case a.Lasts == 0:
-			all = append(all, problem{bad, name + " has no margin left", "It cannot reserve more values until the archive is available."})
+			all = append(all, problem{
+				bad,
+				name + " has no margin left",
+				"It cannot reserve more values until the archive is available.",
+			})
 		default:
-			all = append(all, problem{warn, name + " will use up its margin first, in " + long(a.Lasts) + " at the current rate", ""})
+			all = append(all, problem{
+				warn,
+				name + " will use up its margin first, in " + long(a.Lasts) + " at the current rate",
+				"",
+			})
 		}
 	}
 

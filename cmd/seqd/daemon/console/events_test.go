@@ -19,8 +19,10 @@ func TestEventsAreSentences(t *testing.T) {
 		{"node is unreachable", []field{{"node", "{address}"}, {"address", "h:1"}, {"last_contact", "1.2s"}},
 			"Node {address} at h:1 is unreachable.|It last responded 1.2s earlier."},
 		{"leader lost", []field{{"previous_leader", "a"}, {"address", ""}}, "Leader lost.|The previous leader is a."},
-		{"cluster unavailable", []field{{"reason", "no quorum"}, {"code", "no_leader"}}, "This node cannot serve clients.|No quorum."},
-		{"admin port failed", []field{{"error", "EOF"}, {"hint", "seqd needs a port."}}, "Admin port failed.|The error was: EOF. seqd needs a port."},
+		{"cluster unavailable", []field{{"reason", "no quorum"}, {"code", "no_leader"}},
+			"This node cannot serve clients.|No quorum."},
+		{"admin port failed", []field{{"error", "EOF"}, {"hint", "seqd needs a port."}},
+			"Admin port failed.|The error was: EOF. seqd needs a port."},
 		{"", nil, "|"},
 	} {
 		if text, details := describe(c.message, c.fields); text+"|"+details != c.want {
@@ -76,7 +78,12 @@ func TestRingForgetsANormalStart(t *testing.T) {
 		got = append(got, e.Text)
 	}
 
-	want := []string{"node is reachable again3", "cluster available again", "cluster unavailable", "node is unreachable3"}
+	want := []string{
+		"node is reachable again3",
+		"cluster available again",
+		"cluster unavailable",
+		"node is unreachable3",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -106,7 +106,8 @@ type group struct {
 
 func (g *group) add(s *Sequence) {
 	g.size++
-	if g.first == nil || cmp.Or(cmp.Compare(g.first.Ahead, s.Ahead), cmp.Compare(g.first.Keys, s.Keys), byName(s, g.first)) < 0 {
+	if g.first == nil ||
+		cmp.Or(cmp.Compare(g.first.Ahead, s.Ahead), cmp.Compare(g.first.Keys, s.Keys), byName(s, g.first)) < 0 {
 		g.first = s
 	}
 }
@@ -136,7 +137,11 @@ func keyProblems(d *Data) (all []problem) {
 		return "To find the key, query sequence_keys in database " + visible(g.first.Database) + "."
 	}
 	if exhausted.size > 0 {
-		all = append(all, problem{bad, exhausted.says("has", "have") + " an exhausted key", "Calls of nextval with that key fail. " + find(exhausted)})
+		all = append(all, problem{
+			bad,
+			exhausted.says("has", "have") + " an exhausted key",
+			"Calls of nextval with that key fail. " + find(exhausted),
+		})
 	}
 	if low.size > 0 {
 		all = append(all, problem{warn, low.says("has", "have") + " a key that is running low", find(low)})
@@ -176,17 +181,27 @@ func kindProblems(d *Data) (all []problem) {
 		return cmp.Or(cmp.Compare(b.first.concern(), a.first.concern()), byName(a.first, b.first))
 	})
 	for _, g := range groups {
-		why := g.first.Suspended + " Query seqd.suspended_sequences in database " + visible(g.first.Database) + " for what to do."
+		why := g.first.Suspended + " Query seqd.suspended_sequences in database " + visible(g.first.Database) +
+			" for what to do."
 		if g.first.stopsClients() {
-			all = append(all, problem{bad, g.are() + " suspended", "Calls of nextval " + g.first.failingCalls() + "fail. " + why})
+			all = append(all, problem{
+				bad,
+				g.are() + " suspended",
+				"Calls of nextval " + g.first.failingCalls() + "fail. " + why,
+			})
 		} else {
-			all = append(all, problem{warn, g.are() + " suspended without keys", "Calls of nextval without a key work. " + why})
+			all = append(all, problem{
+				warn,
+				g.are() + " suspended without keys",
+				"Calls of nextval without a key work. " + why,
+			})
 		}
 	}
 
 	if ahead.size > 0 {
 		all = append(all, problem{warn, ahead.are() + " ahead of the clock",
-			"Values are still unique, but encode a time up to " + long(ahead.first.Ahead) + " in the future. Check the clocks and recent setval calls."})
+			"Values are still unique, but encode a time up to " + long(ahead.first.Ahead) +
+				" in the future. Check the clocks and recent setval calls."})
 	}
 
 	return all

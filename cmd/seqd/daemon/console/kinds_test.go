@@ -21,12 +21,14 @@ func kinds() *Data {
 
 	d.Sequences = []Sequence{
 		{Database: "shop", Name: "users", Last: "1234", Left: 9e18, PerSecond: 3},
-		{Database: "shop", Name: "events", Kind: TimeOrdered, Last: "262283421412098049", Left: 9e18, Used: 0.03, PerSecond: 950,
+		{Database: "shop", Name: "events", Kind: TimeOrdered, Last: "262283421412098049",
+			Left: 9e18, Used: 0.03, PerSecond: 950,
 			ByClock: true, Ends: now.AddDate(67, 6, 0), Ahead: 7300},
 		{Database: "shop", Name: "orders", Kind: Shuffled, Last: "100000002", Left: 9e8, PerSecond: 12,
 			Offline: Offline{Period: time.Hour, Remaining: 9 * time.Minute, Lasts: 9 * time.Minute, TooSmall: true}},
 		{Database: "chat", Name: "messages", Left: 9e18, PerSecond: 4100, Keys: 10_000_000, KeyBytes: 300 << 20},
-		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500, Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
+		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500,
+			Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
 		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: "Why."},
 	}
 
@@ -43,7 +45,8 @@ func TestRowsOfEachKind(t *testing.T) {
 		"messages per key chat 10 million keys · 300 MiB 4,100 per second separate for each key",
 		// The rate of the keys must not shorten the prediction for the sequence's own position.
 		"mixed per key shop · counter without a key at 7 1 key · 200 B 500 per second 1,000 left 400 days",
-		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail. Why.",
+		evil + " per key " + evil +
+			" 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail. Why.",
 		"Sequence " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",
 		"Offline time 9 min on this node",
@@ -65,14 +68,18 @@ func TestKindsAmongManySequences(t *testing.T) {
 		state, headline string
 	}{
 		{Sequence{}, Sequence{Keys: 1}, good, "Healthy"},
-		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: "Why.", Cycle: true}, bad, "Sequence z is suspended"},
-		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Keys: 2, KeyBytes: 1, Suspended: "Why."}, bad, "Sequence z and 99 others are suspended"},
+		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: "Why.", Cycle: true},
+			bad, "Sequence z is suspended"},
+		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Keys: 2, KeyBytes: 1, Suspended: "Why."},
+			bad, "Sequence z and 99 others are suspended"},
 		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Last: "9", Ending: true}, bad, "Sequence z is exhausted"},
 		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", StopsAllCalls: true}, bad, "Sequence z is suspended"},
 		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", KeysInUse: true}, bad, "Sequence z is suspended"},
 		{Sequence{}, Sequence{Suspended: "Why.", PerSecond: 9}, warn, "Sequence z is suspended without keys"},
-		{Sequence{Keys: 9, KeyBytes: 900, KeyLow: true, KeyLeft: 5}, Sequence{Keys: 1, KeyLow: true}, bad, "Sequence z has an exhausted key"},
-		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, KeyLow: true, KeyLeft: 5}, warn, "Sequence z has a key that is running low"},
+		{Sequence{Keys: 9, KeyBytes: 900, KeyLow: true, KeyLeft: 5}, Sequence{Keys: 1, KeyLow: true},
+			bad, "Sequence z has an exhausted key"},
+		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, KeyLow: true, KeyLeft: 5},
+			warn, "Sequence z has a key that is running low"},
 		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z is ahead of the clock"},
 	} {
 		c.other.Name = "a"
@@ -83,10 +90,17 @@ func TestKindsAmongManySequences(t *testing.T) {
 			c.s.Left = 1e18
 		}
 
-		v := newPage(&Data{Now: now, Leader: "a", Node: "a", Sequences: append(slices.Repeat([]Sequence{c.other}, 99), c.s)}, rates{})
+		v := newPage(&Data{
+			Now:       now,
+			Leader:    "a",
+			Node:      "a",
+			Sequences: append(slices.Repeat([]Sequence{c.other}, 99), c.s),
+		}, rates{})
 		listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" })
-		if v.State != c.state || v.Headline != c.headline || !listed || len(v.Sequences) > 3*SequencesMax || len(v.Details) > 3 {
-			t.Errorf("want %q, got %s %q %q, %d rows, listed: %v", c.headline, v.State, v.Headline, v.Details, len(v.Sequences), listed)
+		if v.State != c.state || v.Headline != c.headline || !listed ||
+			len(v.Sequences) > 3*SequencesMax || len(v.Details) > 3 {
+			t.Errorf("want %q, got %s %q %q, %d rows, listed: %v",
+				c.headline, v.State, v.Headline, v.Details, len(v.Sequences), listed)
 		}
 	}
 }

@@ -59,7 +59,8 @@ func summarizeOffline(d *Data) (o offlineSummary) {
 		if s.Offline.Remaining > 0 {
 			o.served++
 		}
-		if o.least == nil || cmp.Or(cmp.Compare(s.Offline.Remaining, o.least.Offline.Remaining), byName(s, o.least)) < 0 {
+		if o.least == nil ||
+			cmp.Or(cmp.Compare(s.Offline.Remaining, o.least.Offline.Remaining), byName(s, o.least)) < 0 {
 			o.least = s
 		}
 		if s.Offline.TooSmall {
@@ -76,11 +77,17 @@ func (o *offlineSummary) duringOutage() []problem {
 	case o.total == 0:
 		return nil
 	case o.served == o.total:
-		return []problem{{warn, "This node can serve its offline sequences for another " + timeLeft(o.least.Offline.Remaining), ""}}
+		return []problem{{
+			warn,
+			"This node can serve its offline sequences for another " + timeLeft(o.least.Offline.Remaining),
+			"",
+		}}
 	}
 
-	return []problem{{warn, "This node can no longer serve " + count(float64(o.total-o.served)) + " of " + counted(o.total, "offline sequence"),
-		"For sequence " + visible(o.least.Name) + ", this node has no cached values, or its permission to use them without a leader (the offline lease) has expired."}}
+	return []problem{{warn, "This node can no longer serve " + count(float64(o.total-o.served)) +
+		" of " + counted(o.total, "offline sequence"),
+		"For sequence " + visible(o.least.Name) +
+			", this node has no cached values, or its permission to use them without a leader (the offline lease) has expired."}}
 }
 
 // problems returns the summary's entry for node caches that are too small.
@@ -91,6 +98,7 @@ func (o *offlineSummary) problems() []problem {
 
 	s := o.tooSmall.first
 	return []problem{{warn, o.tooSmall.are() + " short of values for the offline period",
-		"Without a leader, this node's cached values of " + visible(s.Name) + " would last " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +
+		"Without a leader, this node's cached values of " + visible(s.Name) +
+			" would last " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +
 			". Raise --prelog-max, extend the sequence's range, or shorten its option offline."}}
 }

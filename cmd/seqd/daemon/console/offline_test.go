@@ -18,12 +18,15 @@ func TestOfflineSummary(t *testing.T) {
 	}{
 		{"healthy", "a", "", healthy, "Healthy", "", "30 s"},
 		{"awaiting a refill", "a", "", Offline{Period: period}, "Healthy", "", "0 s"},
-		{"too small", "a", "", Offline{Period: period, Remaining: 4 * time.Second, Lasts: 4 * time.Second, TooSmall: true},
+		{"too small", "a", "",
+			Offline{Period: period, Remaining: 4 * time.Second, Lasts: 4 * time.Second, TooSmall: true},
 			"Sequence z is short of values for the offline period", "would last 4 s instead of 30 s", "4 s"},
-		{"election", "", "", Offline{Period: period, Remaining: 28 * time.Second}, "There is no leader", "only offline sequences return values", "28 s"},
+		{"election", "", "", Offline{Period: period, Remaining: 28 * time.Second}, "There is no leader",
+			"only offline sequences return values", "28 s"},
 		{"no quorum", "", "no quorum", Offline{Period: period, Remaining: 12 * time.Second},
 			"This node cannot serve clients", "can serve its offline sequences for another 12 s", "12 s"},
-		{"expired", "", "no quorum", Offline{Period: period}, "This node cannot serve clients", "can no longer serve 1 of 100 offline sequences", "0 s"},
+		{"expired", "", "no quorum", Offline{Period: period}, "This node cannot serve clients",
+			"can no longer serve 1 of 100 offline sequences", "0 s"},
 	} {
 		others := slices.Repeat([]Sequence{{Name: "a", Left: 1e9, PerSecond: 1, Offline: healthy}}, 99)
 		v := newPage(&Data{
@@ -56,10 +59,14 @@ func TestNoOfflineSequences(t *testing.T) {
 func TestOfflineNamesAreEscaped(t *testing.T) {
 	for leader, want := range map[string]string{"a": "cached values of ", "": "For sequence "} {
 		d := &Data{
-			Now:       now,
-			Node:      "a",
-			Leader:    leader,
-			Sequences: []Sequence{{Name: evil + "\u202e", Left: 1e9, Offline: Offline{Period: time.Minute, TooSmall: true}}},
+			Now:    now,
+			Node:   "a",
+			Leader: leader,
+			Sequences: []Sequence{{
+				Name:    evil + "\u202e",
+				Left:    1e9,
+				Offline: Offline{Period: time.Minute, TooSmall: true},
+			}},
 		}
 		text, names := elements(t, fetch(t, served(t, func() *Data { return d }).URL))
 		if !strings.Contains(text, want+evil+`\u202E`) || names["script"] != 1 || names["img"] != 0 {

@@ -126,12 +126,20 @@ func newPage(d *Data, r rates) *page {
 			"of " + size(float64(d.TableLimit))})
 	}
 	if d.KeyBytes > 0 && d.KeyLimit > 0 {
-		v.Figures = append(v.Figures, figure{"Key memory", size(float64(d.KeyBytes)), "of " + size(float64(d.KeyLimit))})
+		v.Figures = append(v.Figures, figure{
+			"Key memory",
+			size(float64(d.KeyBytes)),
+			"of " + size(float64(d.KeyLimit)),
+		})
 	}
 
 	v.offline = summarizeOffline(d)
 	if v.offline.total > 0 {
-		v.Figures = append(v.Figures, figure{"Offline time", timeLeft(v.offline.least.Offline.Remaining), "on this node"})
+		v.Figures = append(v.Figures, figure{
+			"Offline time",
+			timeLeft(v.offline.least.Offline.Remaining),
+			"on this node",
+		})
 	}
 
 	v.Figures = append(v.Figures, d.Archive.figures()...)
@@ -201,7 +209,9 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 	slices.SortFunc(order, func(a, b *Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
 	busy := slices.Clone(order[:min(len(order), SequencesMax)])
 	large := slices.DeleteFunc(slices.Clone(order), func(s *Sequence) bool { return s.Keys == 0 })
-	slices.SortFunc(large, func(a, b *Sequence) int { return cmp.Or(cmp.Compare(b.KeyBytes, a.KeyBytes), byName(a, b)) })
+	slices.SortFunc(large, func(a, b *Sequence) int {
+		return cmp.Or(cmp.Compare(b.KeyBytes, a.KeyBytes), byName(a, b))
+	})
 	large = large[:min(len(large), SequencesMax)]
 	slices.SortFunc(order, urgent)
 

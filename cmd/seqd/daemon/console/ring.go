@@ -66,7 +66,8 @@ func (r *Ring) forgetStartProblem(resolution Event) bool {
 	before := len(r.events)
 	r.events = slices.DeleteFunc(r.events, func(e Event) bool {
 		atStart := r.ready.IsZero() || e.Time.Sub(r.ready) < startWindow
-		return e.message == problem && e.node == resolution.node && atStart && resolution.Time.Sub(e.Time) < startPatience
+		return e.message == problem && e.node == resolution.node && atStart &&
+			resolution.Time.Sub(e.Time) < startPatience
 	})
 
 	return len(r.events) < before

@@ -54,7 +54,8 @@ func (v *page) summarize(d *Data) {
 	switch {
 	case d.Leader == "":
 	case len(d.Nodes) > 1:
-		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.", d.name(d.Leader), len(d.Nodes)))
+		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.",
+			d.name(d.Leader), len(d.Nodes)))
 		if d.UnavailableReason == "" && slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Away }) {
 			v.Details = append(v.Details, "The cluster still has a quorum.")
 		}
@@ -100,7 +101,8 @@ func problems(d *Data, v *page) (all []problem) {
 
 	for _, s := range v.Sequences[:min(len(v.Sequences), namedMax)] {
 		if s.Ended {
-			add(bad, "Sequence "+s.Name+" is exhausted", strings.TrimSuffix("No values are left for "+s.Column, " for ")+".")
+			add(bad, "Sequence "+s.Name+" is exhausted",
+				strings.TrimSuffix("No values are left for "+s.Column, " for ")+".")
 			continue
 		}
 		says := map[string]string{bad: " is nearly exhausted", warn: " is running low"}[s.State]
@@ -117,7 +119,8 @@ func problems(d *Data, v *page) (all []problem) {
 	}
 
 	if low > namedMax {
-		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
+		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted",
+			"Query seqd.stat_sequences() for the full list.")
 	}
 
 	return slices.Concat(all, d.Archive.problems(), keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
@@ -133,13 +136,25 @@ func shortages(d *Data) (all []problem) {
 		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
 	}
 	if nearlyFull(d.TableBytes, d.TableLimit) {
-		all = append(all, problem{warn, "Table memory is nearly full", "When table memory is full, INSERT fails. Sequences are not affected."})
+		all = append(all, problem{
+			warn,
+			"Table memory is nearly full",
+			"When table memory is full, INSERT fails. Sequences are not affected.",
+		})
 	}
 	if nearlyFull(d.KeyBytes, d.KeyLimit) {
-		all = append(all, problem{warn, "Key memory is nearly full", "Key memory (--key-memory) holds the per-key counters of sequences. When it is full, nextval calls with a new key or a new request ID fail."})
+		all = append(all, problem{
+			warn,
+			"Key memory is nearly full",
+			"Key memory (--key-memory) holds the per-key counters of sequences. When it is full, nextval calls with a new key or a new request ID fail.",
+		})
 	}
 	if nearlyFull(d.CatalogBytes, d.CatalogLimit) {
-		all = append(all, problem{warn, "Catalog memory is nearly full", "When catalog memory (--catalog-memory) is full, CREATE fails."})
+		all = append(all, problem{
+			warn,
+			"Catalog memory is nearly full",
+			"When catalog memory (--catalog-memory) is full, CREATE fails.",
+		})
 	}
 
 	for _, c := range d.Certificates {

@@ -137,7 +137,8 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 			if n.SeverityUnlocalized == "WARNING" {
 				level = slog.LevelWarn
 			}
-			logger.Log(ctx, level, "message from initialization script", "message", strings.TrimSpace(n.Message+" "+n.Detail), "hint", n.Hint)
+			logger.Log(ctx, level, "message from initialization script",
+				"message", strings.TrimSpace(n.Message+" "+n.Detail), "hint", n.Hint)
 		})
 
 		conn, err := pgconn.ConnectConfig(ctx, &c.Config)
@@ -185,7 +186,8 @@ func findScripts(paths []string, logger *slog.Logger) (scripts []string, err err
 			case !info.IsDir(), ends(".sql"), ends(".sql.gz"):
 				scripts = append(scripts, file)
 			default:
-				logger.Warn("ignoring file that is not an initialization script", "file", file, "hint", "the name of a script must end in .sql or .sql.gz")
+				logger.Warn("ignoring file that is not an initialization script",
+					"file", file, "hint", "the name of a script must end in .sql or .sql.gz")
 			}
 		}
 	}

@@ -150,7 +150,9 @@ func TestCountersPassEveryNumber(t *testing.T) {
 		for passed := false; !passed; {
 			want = future.nextval("")
 			repeats = repeats || slices.ContainsFunc(stored, func(s record) bool { return s.Number == want })
-			passed = !slices.ContainsFunc(stored, func(s record) bool { return s.Number == want || (s.Number > want) == (m.params.Increment > 0) })
+			passed = !slices.ContainsFunc(stored, func(s record) bool {
+				return s.Number == want || (s.Number > want) == (m.params.Increment > 0)
+			})
 		}
 
 		if _, ahead, err := m.plan(stored, true); err != nil || (ahead > 0) != repeats {
@@ -210,7 +212,14 @@ func TestContradictedRequestsAreListedTogether(t *testing.T) {
 		m.nextval(request)
 	}
 
-	documents := []record{{"k", "x", 0, false}, {"k", "z", 0, false}, {"k", "a", 1, true}, {"k", "b", 2, true}, {"k", "c", 3, true}, {"k", "y's", 5, true}}
+	documents := []record{
+		{"k", "x", 0, false},
+		{"k", "z", 0, false},
+		{"k", "a", 1, true},
+		{"k", "b", 2, true},
+		{"k", "c", 3, true},
+		{"k", "y's", 5, true},
+	}
 
 	c := &comparison{Findings: &Findings{}, params: m.params}
 	for _, r := range documents {

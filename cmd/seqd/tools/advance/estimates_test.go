@@ -36,7 +36,8 @@ func TestEstimateOfEachKind(t *testing.T) {
 		"descending": {"INCREMENT -50000000", noQueries, next, "-5050000001"},
 		"cycle":      {"CYCLE", noQueries, next, "102"},
 		"shuffled":   {"WITH (values = shuffled)", noQueries, "seqd.position_of('s', nextval('s'))", "101"},
-		"time":       {"WITH (values = time); SELECT setval('s', 1::int8 << 62)", noQueries, next + " - (1::int8 << 62)", "101"},
+		"time": {"WITH (values = time); SELECT setval('s', 1::int8 << 62)",
+			noQueries, next + " - (1::int8 << 62)", "101"},
 		"keys": {"; INSERT INTO sequence_keys VALUES ('s', 'k', 10)", fmt.Sprintf(keyed, "none"),
 			"nextval('s', 'k'), nextval('s', 'new'), nextval('s')", "111 101 1"},
 		"lost keys": {"", fmt.Sprintf(keyed, `{a: "SELECT 'k', 1 WHERE false"}`), "nextval('s', 'k')", "101"},
@@ -51,7 +52,8 @@ func TestEstimateOfEachKind(t *testing.T) {
 			l.run(Options{DryRun: true}, c.entry, "only an estimate")
 			report := l.run(Options{Resume: true}, c.entry, "estimated, resumed", "The hold has ended")
 
-			statement := regexp.MustCompile(`^warning: s.* in database postgres: (.*)`).FindStringSubmatch(l.lastLine(report))
+			statement := regexp.MustCompile(`^warning: s.* in database postgres: (.*)`).
+				FindStringSubmatch(l.lastLine(report))
 			if statement == nil || !report.Complete() || report.Found() {
 				t.Fatalf("got %+v, which ends with: %s", report, l.lastLine(report))
 			}
@@ -99,7 +101,8 @@ func TestManyEstimates(t *testing.T) {
 	must.OK(t, json.Unmarshal([]byte(text.String()), &decoded))
 
 	for i := range sequences {
-		if !strings.Contains(fmt.Sprint(decoded.Warnings), fmt.Sprintf("FROM public.s%d;", i)) || decoded.Results[i].Status != OK {
+		if !strings.Contains(fmt.Sprint(decoded.Warnings), fmt.Sprintf("FROM public.s%d;", i)) ||
+			decoded.Results[i].Status != OK {
 			t.Fatalf("s%d has no warning, or another status than ok:\n%s", i, &text)
 		}
 	}

@@ -306,15 +306,18 @@ func (r *run) warnAboutDefinition(e sequenceEntry, d *definition) {
 
 	switch {
 	case e.keys == gaplessKeys && d.retain != "forever" && days < minRetainDays:
-		r.report.warnAbout(label, "seqd forgets the sequence's request IDs, so a late retry leaves a gap. Run: ALTER SEQUENCE %s SET (retain = 'forever');",
+		r.report.warnAbout(label,
+			"seqd forgets the sequence's request IDs, so a late retry leaves a gap. Run: ALTER SEQUENCE %s SET (retain = 'forever');",
 			pgsql.Name(d.schema, d.name))
 	case e.keys == noKeys && d.retain != "":
-		r.report.warnAbout(label, `the file says "keys: none", but the sequence has the option retain, which applies only to keys. `+
-			`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`,
+		r.report.warnAbout(label,
+			`the file says "keys: none", but the sequence has the option retain, which applies only to keys. `+
+				`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`,
 			pgsql.Name(d.schema, d.name))
 	}
 
 	if r.DryRun && !d.updatable {
-		r.report.warnAbout(label, "this role cannot change the sequence. For the real run, connect to seqd as its owner")
+		r.report.warnAbout(label,
+			"this role cannot change the sequence. For the real run, connect to seqd as its owner")
 	}
 }

@@ -135,7 +135,8 @@ func (f *File) checkEntries() error {
 // addDatabase parses an entry of the section "databases".
 func (f *File) addDatabase(key, value *yaml.Node) (err error) {
 	if strings.ContainsAny(key.Value, ",=/") {
-		return yamlfile.ErrorAt(key, `expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
+		return yamlfile.ErrorAt(key,
+			`expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
 	}
 
 	f.databases[key.Value], _, err = connectionString(value)
@@ -184,7 +185,8 @@ func (f *File) parseSequenceQueries(s *sequenceEntry, entry *yaml.Node, field ma
 	}
 
 	if yamlfile.IsNull(without) { // Resuming releases the calls without a key too.
-		return yamlfile.ErrorAt(entry, `%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`,
+		return yamlfile.ErrorAt(entry,
+			`%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`,
 			f.label(s.objectName))
 	}
 
@@ -205,7 +207,8 @@ func (f *File) addRows(key, value *yaml.Node) error {
 		return err
 	}
 	if field["key"] == nil {
-		return yamlfile.ErrorAt(key, `the entry needs the columns that identify a row, as in "key: name" or "key: [tenant, year]". For a table with one row, write "key: []"`)
+		return yamlfile.ErrorAt(key,
+			`the entry needs the columns that identify a row, as in "key: name" or "key: [tenant, year]". For a table with one row, write "key: []"`)
 	}
 
 	r := rowEntry{objectName: name, column: column}
@@ -275,7 +278,8 @@ func (f *File) checkQuery(sql *yaml.Node) error {
 	hidesLines := slices.ContainsFunc(quotedOrComment.FindAllString(sql.Value, -1), f.isJoinedComment)
 
 	if !isText || isCutOff || hidesLines {
-		return yamlfile.ErrorAt(sql, `expected a query. If it contains ": ", " #" or a comment, write "|" after the colon and the query on the next line`)
+		return yamlfile.ErrorAt(sql,
+			`expected a query. If it contains ": ", " #" or a comment, write "|" after the colon and the query on the next line`)
 	}
 	return nil
 }
@@ -317,7 +321,8 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 	}
 
 	if len(queries) == 0 {
-		return nil, yamlfile.ErrorAt(entry, `%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
+		return nil, yamlfile.ErrorAt(entry,
+			`%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
 			pgsql.Printable(entry.Value))
 	}
 
@@ -357,7 +362,8 @@ func eachPair(node *yaml.Node, visit func(key, value *yaml.Node) error) error {
 		return nil
 	}
 	if node.Kind != yaml.MappingNode {
-		return yamlfile.ErrorAt(node, `expected indented lines in the form "name: value". docs/advance.md has an example`)
+		return yamlfile.ErrorAt(node,
+			`expected indented lines in the form "name: value". docs/advance.md has an example`)
 	}
 
 	pairs, err := yamlfile.Pairs(node)

@@ -39,13 +39,15 @@ func TestParse(t *testing.T) {
 	orders := f.sequences[0]
 	odd := f.sequences[1]
 	row := f.rows[0]
-	if orders.objectName != (objectName{"ids", "public", "orders"}) || len(orders.ordinary) != 2 || orders.ordinary[1] != (query{database: "b", sql: "SELECT id FROM orders\n", line: 9}) {
+	if orders.objectName != (objectName{"ids", "public", "orders"}) || len(orders.ordinary) != 2 ||
+		orders.ordinary[1] != (query{database: "b", sql: "SELECT id FROM orders\n", line: 9}) {
 		t.Errorf("got %+v", orders)
 	}
 	if odd.objectName != (objectName{"other", "s", "Odd"}) || odd.withKey != nil || len(odd.ordinary) != 3 {
 		t.Errorf("got %+v", odd)
 	}
-	if row.objectName != (objectName{"ids", "app", "counters"}) || row.column != "last" || strings.Join(row.key, " ") != "tenant Year" {
+	if row.objectName != (objectName{"ids", "app", "counters"}) || row.column != "last" ||
+		strings.Join(row.key, " ") != "tenant Year" {
 		t.Errorf("got %+v", row)
 	}
 }
@@ -128,7 +130,9 @@ func FuzzParse(f *testing.F) {
 
 // FuzzDraft checks that a completed draft names the sequence for which it was printed.
 func FuzzDraft(f *testing.F) {
-	for _, name := range []string{"orders", "Orders", "null", "a: b #c", `it's "x".y`, "a\nb\x1b", "ü", "1", "select", " "} {
+	for _, name := range []string{
+		"orders", "Orders", "null", "a: b #c", `it's "x".y`, "a\nb\x1b", "ü", "1", "select", " ",
+	} {
 		f.Add("ids", "public", name)
 		f.Add(name, name, name)
 	}

@@ -179,7 +179,8 @@ func (c *comparison) contradict(key, request, format string, args ...any) {
 
 // contradictByRival records that seqd has given the number of a document to another request.
 func (c *comparison) contradictByRival(r record, rival string) {
-	c.contradict(r.Key, rival, "document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
+	c.contradict(r.Key, rival,
+		"document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
 		quoteKey(r.Request), r.Number, quoteKey(rival))
 }
 

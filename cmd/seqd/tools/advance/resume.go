@@ -112,7 +112,8 @@ func (r *run) listSuspended(ctx context.Context) (*target, error) {
 }
 
 // errHoldNeedsSuperuser is the result of a run that could do everything but end the hold.
-var errHoldNeedsSuperuser = errors.New("only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
+var errHoldNeedsSuperuser = errors.New(
+	"only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
 
 // previewEndOfHold is the dry run of endHold.
 func (r *run) previewEndOfHold(ctx context.Context) error {

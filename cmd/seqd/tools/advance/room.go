@@ -33,7 +33,8 @@ func (r *run) reserveKeyMemory(ctx context.Context, t *target, label string, gro
 		return refuse("the load needs %s of key memory, but only %s is free. Raise --key-memory on every node%s. To try anyway, pass --ignore-key-memory",
 			size(growth), size(limit-used), advice)
 	case used+growth > limit/100*fairshare.WarnPercent:
-		r.report.warnAbout(label, "with this load, keys and request IDs use %s of the %s in --key-memory. Raise the limit before new ones fail",
+		r.report.warnAbout(label,
+			"with this load, keys and request IDs use %s of the %s in --key-memory. Raise the limit before new ones fail",
 			size(used+growth), size(limit))
 	}
 

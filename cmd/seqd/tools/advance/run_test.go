@@ -99,7 +99,8 @@ func documents(name, rows string) string {
 
 func TestFurthestIDOfAnyQueryWins(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -1")
-	l.run(Options{}, plain("up", "SELECT 5", "SELECT 9", "SELECT 7", "SELECT NULL::int")+plain("down", "SELECT -5", "SELECT -9", "SELECT -7"))
+	l.run(Options{}, plain("up", "SELECT 5", "SELECT 9", "SELECT 7", "SELECT NULL::int")+
+		plain("down", "SELECT -5", "SELECT -9", "SELECT -7"))
 	l.want("SELECT nextval('up'), nextval('down')", "[[10 -10]]")
 }
 
@@ -116,8 +117,10 @@ func TestFailureKeepsTheHold(t *testing.T) {
 	for name, c := range map[string]struct{ entry, step, inSeqd, inShop, message string }{
 		"validating": {entry: plain("absent", "SELECT 1"), message: "no such sequence"},
 		"reading":    {entry: plain("bad", "SELECT 100"), message: "beyond the sequence's MAXVALUE"},
-		"advancing":  {entry: plain("bad", "SELECT 5"), step: "advancing bad", inSeqd: "ALTER SEQUENCE bad MAXVALUE 2", message: "error: bad: "},
-		"verifying":  {entry: plain("bad", "TABLE t"), step: "verifying bad", inShop: "INSERT INTO t VALUES (50)", message: "the ID 50 is new"},
+		"advancing": {entry: plain("bad", "SELECT 5"), step: "advancing bad",
+			inSeqd: "ALTER SEQUENCE bad MAXVALUE 2", message: "error: bad: "},
+		"verifying": {entry: plain("bad", "TABLE t"), step: "verifying bad",
+			inShop: "INSERT INTO t VALUES (50)", message: "the ID 50 is new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newFixture(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad MAXVALUE 99")
@@ -131,7 +134,8 @@ func TestFailureKeepsTheHold(t *testing.T) {
 				}
 			}
 
-			report := l.run(Options{Resume: true, Progress: interfere}, c.entry+plain("good", "SELECT 5"), c.message, "has resumed nothing")
+			report := l.run(Options{Resume: true, Progress: interfere}, c.entry+plain("good", "SELECT 5"),
+				c.message, "has resumed nothing")
 			if report.Complete() {
 				t.Error("the run has succeeded")
 			}
@@ -152,7 +156,8 @@ func TestMarginCoversALateID(t *testing.T) {
 		}
 	}
 
-	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"), "The margin covers it", "The hold has ended")
+	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"),
+		"The margin covers it", "The hold has ended")
 	l.want("SELECT nextval('s')", "[[16]]")
 }
 
@@ -220,11 +225,13 @@ func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
 		"both in one gap": {"('s', 'k', 'e', 5), ('s', 'k', 'g', 7)", "('e', NULL), ('g', 7)", "[number 6]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_keys VALUES ('s', 'k', 4); "+
-				"INSERT INTO sequence_requests VALUES "+c.requests)
+			l := newFixture(t,
+				"CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_keys VALUES ('s', 'k', 4); "+
+					"INSERT INTO sequence_requests VALUES "+c.requests)
 			l.seqd.Hold()
 
-			report := l.run(Options{Resume: true}, documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL), "+c.documents), "The hold has ended")
+			report := l.run(Options{Resume: true},
+				documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL), "+c.documents), "The hold has ended")
 			got := regexp.MustCompile(`number \d+`).FindAllString(fmt.Sprint(report.Warnings), -1)
 			if fmt.Sprint(got) != c.want {
 				t.Errorf("got the warnings %q, want them about %s", report.Warnings, c.want)
@@ -247,10 +254,12 @@ func TestOldDuplicatesAreHistory(t *testing.T) {
 func TestDryRunPredictsTheRun(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); CREATE SEQUENCE o; SELECT setval('s', 4096)")
 	l.seqd.Hold()
-	entries := plain("o", "SELECT 5") + documents("s", "SELECT n::text, CASE WHEN n IN (1, 200) THEN n END FROM generate_series(1, 200) n")
+	entries := plain("o", "SELECT 5") +
+		documents("s", "SELECT n::text, CASE WHEN n IN (1, 200) THEN n END FROM generate_series(1, 200) n")
 
 	l.run(Options{DryRun: true, Resume: true}, plain("o", "SELECT 5"), "stay suspended: s.")
-	dry := l.run(Options{DryRun: true, Resume: true, Margin: 10}, entries, "would be at 15, is unused", "number 199 would be assigned", "end the hold")
+	dry := l.run(Options{DryRun: true, Resume: true, Margin: 10}, entries, "would be at 15, is unused",
+		"number 199 would be assigned", "end the hold")
 	l.want("SELECT is_called, (SELECT count(*) FROM sequence_keys), (SELECT count(*) FROM seqd.suspended_sequences) FROM o", "[[f 0 2]]")
 
 	l.run(Options{Resume: true, Margin: 10}, entries, "at 15, was unused", "and 98 more")
@@ -273,10 +282,12 @@ func TestCheckNoticesSilence(t *testing.T) {
 	l.ids = dsnOf(relay(t, answering, l.seqd.Addr()))
 
 	o := Options{Check: true, Waits: Waits{Timeout: time.Second}, Progress: func(int, int, string) { freeze() }}
-	report := l.run(o, plain("s", "SELECT 0")+plain("u", "SELECT 0"), "error: s, u: seqd has not answered for 1s", "The check is incomplete.")
+	report := l.run(o, plain("s", "SELECT 0")+plain("u", "SELECT 0"),
+		"error: s, u: seqd has not answered for 1s", "The check is incomplete.")
 
 	metrics := report.Prometheus(time.Unix(1234, 0))
-	if !strings.Contains(metrics, "\nseqd_advance_up 0\n") || !strings.Contains(metrics, "\nseqd_advance_timestamp_seconds 1234\n") {
+	if !strings.Contains(metrics, "\nseqd_advance_up 0\n") ||
+		!strings.Contains(metrics, "\nseqd_advance_timestamp_seconds 1234\n") {
 		t.Errorf("the metrics are:\n%s", metrics)
 	}
 }
@@ -325,7 +336,9 @@ func TestDraftDoesNotGuessKeys(t *testing.T) {
 	must.OK(t, err)
 
 	for _, want := range []string{
-		"invoices: # plain\n    keys: # counters or gapless\n", "unused: # plain\n    keys: # none, counters or gapless\n", " used: # plain\n    keys: none\n",
+		"invoices: # plain\n    keys: # counters or gapless\n",
+		"unused: # plain\n    keys: # none, counters or gapless\n",
+		" used: # plain\n    keys: none\n",
 	} {
 		if !strings.Contains(draft, want) {
 			t.Errorf("the draft lacks %q:\n%s", want, draft)

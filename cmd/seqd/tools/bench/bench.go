@@ -98,7 +98,9 @@ func (r *runner) measure(ctx context.Context) {
 
 			done++
 			for _, group := range r.groups() {
-				r.sample(ctx, round, point, slices.DeleteFunc(group, func(target int) bool { return !s.needed(target, point) }))
+				r.sample(ctx, round, point, slices.DeleteFunc(group, func(target int) bool {
+					return !s.needed(target, point)
+				}))
 			}
 		}
 
@@ -124,7 +126,9 @@ func (r *runner) open(ctx context.Context) {
 		}
 
 		t.Info.Name = unusedName(t.Info.Name, func(name string) bool { // Open may have renamed it.
-			return slices.ContainsFunc(r.Targets, func(other *target.Target) bool { return other != t && other.Info.Name == name })
+			return slices.ContainsFunc(r.Targets, func(other *target.Target) bool {
+				return other != t && other.Info.Name == name
+			})
 		})
 
 		if err != nil {

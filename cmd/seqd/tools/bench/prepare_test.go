@@ -31,7 +31,8 @@ func TestNames(t *testing.T) {
 		{grid.Axes{}, []string{"own", a}, "seqd|127.0.0.1:1"},
 		{grid.Axes{}, []string{b, "x=" + a, a, a}, "127.0.0.1:2|x|127.0.0.1:1|127.0.0.1:1 (2)"},
 		{grid.Axes{Prelog: []uint64{0, 7}}, []string{"own"}, "seqd prelog=0|seqd prelog=7"},
-		{grid.Axes{Nodes: []int{1, 3}, Prelog: []uint64{5}}, []string{a, "own"}, "127.0.0.1:1|seqd nodes=1 prelog=5|seqd nodes=3 prelog=5"},
+		{grid.Axes{Nodes: []int{1, 3}, Prelog: []uint64{5}}, []string{a, "own"},
+			"127.0.0.1:1|seqd nodes=1 prelog=5|seqd nodes=3 prelog=5"},
 		{grid.Axes{Nodes: []int{3}}, nil, "seqd nodes=3"},
 	} {
 		o := options(tt.targets...)
@@ -58,7 +59,9 @@ func TestCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	got := p.Command([]string{"bench", "--rounds", "3", "own", dsn, "host=127.0.0.1 user=me dbname=d port=2 password=secret"})
+	got := p.Command([]string{
+		"bench", "--rounds", "3", "own", dsn, "host=127.0.0.1 user=me dbname=d port=2 password=secret",
+	})
 	want := []string{"--rounds", "3", "own", "pg=postgres://me@127.0.0.1:1/d", "postgres://me@127.0.0.1:2/d"}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
@@ -72,7 +75,13 @@ func TestCommand(t *testing.T) {
 }
 
 func TestRemote(t *testing.T) {
-	for target, refused := range map[string]bool{"host=db.example.com": true, "postgres://me@127.0.0.1,10.1.1.1/d": true, "host=/tmp": false, "host=localhost": false, "host=::1": false} {
+	for target, refused := range map[string]bool{
+		"host=db.example.com":                true,
+		"postgres://me@127.0.0.1,10.1.1.1/d": true,
+		"host=/tmp":                          false,
+		"host=localhost":                     false,
+		"host=::1":                           false,
+	} {
 		for _, yes := range []bool{false, true} {
 			o := options(target)
 			o.Yes = yes

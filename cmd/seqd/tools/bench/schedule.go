@@ -43,7 +43,8 @@ func (s *schedule) next() (family, round int, ok bool) {
 	switch {
 	case s.fixed > 0:
 		return family, fewest + 1, fewest < s.fixed
-	case s.main >= 0 && slices.Contains(s.finished, false) && (s.rounds[s.main] == fewest || fewest >= grid.SurveyRounds):
+	case s.main >= 0 && slices.Contains(s.finished, false) &&
+		(s.rounds[s.main] == fewest || fewest >= grid.SurveyRounds):
 		return s.main, s.rounds[s.main] + 1, true
 	}
 
@@ -67,7 +68,8 @@ func (s *schedule) completed(family int, run *result.Run, failed func(target int
 		}
 
 		r := decide.Cache(run.Rates(target, s.families[family]))
-		s.finished[target] = r.Choice != decide.Inconclusive || failed(target) || s.rounds[family] == decide.LastCheckpoint
+		s.finished[target] = r.Choice != decide.Inconclusive || failed(target) ||
+			s.rounds[family] == decide.LastCheckpoint
 
 		for i, point := range s.families[family] {
 			// The smallest size stays, because the report states the gain over it.

@@ -38,8 +38,13 @@ func TestSchedule(t *testing.T) {
 		want         [3][]int
 	}{
 		{"fixed rounds", 20, 1000, [3][]int{all(20), all(20), all(20)}},
-		{"no time limit", 0, 1000, [3][]int{all(first), {first, first, first, first, last, first, last, last}, all(first)}},
-		{"the main family has priority", 0, 24, [3][]int{{2, 2, 2, 2, first, first, first, first}, {2, 2, 2, 2, 22, first, 22, 22}, {2, 2, 2, 2, first, first, first, first}}},
+		{"no time limit", 0, 1000,
+			[3][]int{all(first), {first, first, first, first, last, first, last, last}, all(first)}},
+		{"the main family has priority", 0, 24, [3][]int{
+			{2, 2, 2, 2, first, first, first, first},
+			{2, 2, 2, 2, 22, first, 22, 22},
+			{2, 2, 2, 2, first, first, first, first},
+		}},
 	} {
 		s := newSchedule(points, len(targets), tt.fixed)
 		run := &result.Run{}
@@ -54,7 +59,13 @@ func TestSchedule(t *testing.T) {
 				for target, values := range targets {
 					if s.needed(target, point) {
 						got[target][point]++
-						run.Samples = append(run.Samples, result.Sample{Target: target, Point: point, Round: round, Seconds: 1, Values: values(points[point].Cache)})
+						run.Samples = append(run.Samples, result.Sample{
+							Target:  target,
+							Point:   point,
+							Round:   round,
+							Seconds: 1,
+							Values:  values(points[point].Cache),
+						})
 					}
 				}
 			}

@@ -38,7 +38,8 @@ func checkFilled(s *pginspect.Sequence, found []Finding) []Finding {
 
 		f := newFinding(Ends, behind.Level, s, behind.column)
 		f.imminent = true
-		f.Text = fmt.Sprintf("%s has few or no unused values left, because %s contains IDs up to or near the limit, %d", s.SQL(), behind.Column, limit)
+		f.Text = fmt.Sprintf("%s has few or no unused values left, because %s contains IDs up to or near the limit, %d",
+			s.SQL(), behind.Column, limit)
 		f.extend(s, by, limit)
 
 		return []Finding{f}

@@ -34,7 +34,8 @@ func checkIgnored(fed *pginspect.Sequence) (found []Finding) {
 			if l := typeLimit(s, c.Type); s.Later(limit, l) {
 				limit = l
 			}
-			add(c, limit, fmt.Sprintf("%s (%s is at %d) was not checked for duplicates or overflow, because %s", c, s, s.Last, c.WhyNotSearchable()))
+			add(c, limit, fmt.Sprintf("%s (%s is at %d) was not checked for duplicates or overflow, because %s",
+				c, s, s.Last, c.WhyNotSearchable()))
 		}
 	}
 

@@ -44,15 +44,20 @@ func (w waste) valuesPerRow() float64 {
 
 // readWaste sets facts.waste.
 func (e *examiner) readWaste(ctx context.Context, soon time.Duration) error {
-	cached := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool { return s.Cache < minWastefulCache })
-	last, err := e.sampleEnds(ctx, cached, 1, func(s *pginspect.Sequence) (from, to int64) { return origin(s.Unfed(), s.Last), s.Last })
+	cached := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool {
+		return s.Cache < minWastefulCache
+	})
+	last, err := e.sampleEnds(ctx, cached, 1, func(s *pginspect.Sequence) (from, to int64) {
+		return origin(s.Unfed(), s.Last), s.Last
+	})
 	cached = slices.DeleteFunc(cached, func(s *pginspect.Sequence) bool { return len(last[s].values) == 0 })
 	if err != nil || len(cached) == 0 {
 		return err
 	}
 
 	var sessions int
-	if err := e.conn.QueryRow(ctx, "SELECT count(*) - 1 FROM pg_stat_activity WHERE datname = current_database()").Scan(&sessions); err != nil {
+	if err := e.conn.QueryRow(ctx, "SELECT count(*) - 1 FROM pg_stat_activity WHERE datname = current_database()").
+		Scan(&sessions); err != nil {
 		return err
 	}
 
@@ -91,7 +96,8 @@ func (e *examiner) readValuesPerInsert(ctx context.Context, s *pginspect.Sequenc
 	}
 
 	from := origin(s.Unfed(), s.Last)
-	newest, err := e.sampleEnds(ctx, []*pginspect.Sequence{s}, int(min(inserts, forecastRows)), func(*pginspect.Sequence) (int64, int64) { return from, s.Last })
+	newest, err := e.sampleEnds(ctx, []*pginspect.Sequence{s}, int(min(inserts, forecastRows)),
+		func(*pginspect.Sequence) (int64, int64) { return from, s.Last })
 	return min(valuesPerInsert(s, newest[s].values, inserts), w.valuesPerRow()), err
 }
 

@@ -32,7 +32,8 @@ func mayBePooled(c pginspect.Conflict) bool {
 // if there is one, does not announce.
 func threatensPool(c pginspect.Conflict) bool {
 	s := c.Sequence
-	return mayBePooled(c) && (!c.Collides || (callsUntil(s, c.First) > nearCalls && sequence.Distance(c.Nearest, c.First) >= step(s)))
+	return mayBePooled(c) &&
+		(!c.Collides || (callsUntil(s, c.First) > nearCalls && sequence.Distance(c.Nearest, c.First) >= step(s)))
 }
 
 // coverPools moves the end of b past the given value, which is the last one before a large gap. An import leaves a few
@@ -41,7 +42,8 @@ func threatensPool(c pginspect.Conflict) bool {
 func (b *collision) coverPools(value int64) {
 	s := b.Sequence
 	end, fits := alignedAt(s, value)
-	if mayBePooled(b.Conflict) && fits && s.Later(end, b.Last) && sequence.Distance(end, b.Last)/step(s) <= nearCalls && !skipsMost(s, end) {
+	if mayBePooled(b.Conflict) && fits && s.Later(end, b.Last) &&
+		sequence.Distance(end, b.Last)/step(s) <= nearCalls && !skipsMost(s, end) {
 		b.end = end
 		b.Last = end
 	}

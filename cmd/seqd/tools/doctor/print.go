@@ -276,7 +276,8 @@ func (f *Finding) script() []pgsql.Text {
 	if len(f.SQL) == 0 || f.Kind == Denied {
 		return f.SQL
 	}
-	return slices.Concat([]pgsql.Text{pgsql.Format("BEGIN; SET LOCAL lock_timeout = %s", lockWait.String())}, f.SQL, []pgsql.Text{"COMMIT"})
+	return slices.Concat([]pgsql.Text{pgsql.Format("BEGIN; SET LOCAL lock_timeout = %s", lockWait.String())},
+		f.SQL, []pgsql.Text{"COMMIT"})
 }
 
 // WriteJSON writes the reports as an indented JSON array.

@@ -71,9 +71,11 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 				when = "after as few as " + phrase.Count(r.inserts, "more insert")
 			}
 			f.Text = fmt.Sprintf("%s returns %d %s, but %s cannot store that value, because of %s: inserts into that table then fail. "+
-				"Change the table so that it accepts the value, or set the sequence to unused values that the table accepts", s.SQL(), r.value, when, c.SQL(), r.by)
+				"Change the table so that it accepts the value, or set the sequence to unused values that the table accepts",
+				s.SQL(), r.value, when, c.SQL(), r.by)
 		case a.unfinished[c.Table.OID]:
-			f.Text = fmt.Sprintf("%s fills %s, but partitions of that table are missing: inserts fail until you create them", s.SQL(), c.SQL())
+			f.Text = fmt.Sprintf("%s fills %s, but partitions of that table are missing: inserts fail until you create them",
+				s.SQL(), c.SQL())
 		default:
 			continue
 		}
@@ -106,7 +108,9 @@ func nextRejected(s *pginspect.Sequence, c *pginspect.Column, constraints []pgin
 
 // firstRejected follows s through nearCalls inserts, each of which uses up "stride" values, and returns the first value
 // that c cannot store. Overflow is left to checkExhaustion.
-func firstRejected(s pginspect.Sequence, c *pginspect.Column, constraints []pginspect.Constraint, stride int64) rejection {
+func firstRejected(
+	s pginspect.Sequence, c *pginspect.Column, constraints []pginspect.Constraint, stride int64,
+) rejection {
 	limit := s.Limit(c)
 	for inserts := range nearCalls {
 		value, more := s.Next()
@@ -119,7 +123,12 @@ func firstRejected(s pginspect.Sequence, c *pginspect.Column, constraints []pgin
 
 		for _, k := range constraints {
 			if !k.Allows(value) {
-				return rejection{value: value, inserts: inserts, by: k.Name, full: !k.Partitions && !k.AllowsAfter(&s, value)}
+				return rejection{
+					value:   value,
+					inserts: inserts,
+					by:      k.Name,
+					full:    !k.Partitions && !k.AllowsAfter(&s, value),
+				}
 			}
 		}
 

@@ -16,11 +16,17 @@ type sample struct {
 
 // sampleEnds reads, for each sequence, up to "size" values in the range "between" that are closest to its end "to". It
 // omits a sequence unless all its columns can be searched. The samples only serve notes, so failures are not recorded.
-func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequence, size int, between func(*pginspect.Sequence) (from, to int64)) (map[*pginspect.Sequence]sample, error) {
+func (e *examiner) sampleEnds(
+	ctx context.Context,
+	sequences []*pginspect.Sequence,
+	size int,
+	between func(*pginspect.Sequence) (from, to int64),
+) (map[*pginspect.Sequence]sample, error) {
 	var all []*pginspect.NewestSearch
 	searches := map[*pginspect.Sequence][]*pginspect.NewestSearch{}
 	for _, s := range sequences {
-		if !s.Read || len(s.Copies)+len(s.Unverified()) > 0 || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return c.WhyNotSearchable() != "" }) {
+		if !s.Read || len(s.Copies)+len(s.Unverified()) > 0 ||
+			slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return c.WhyNotSearchable() != "" }) {
 			continue
 		}
 

@@ -187,7 +187,8 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 		return []Finding{f}
 	}
 
-	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, phrase.Count(v.calls, "value"))
+	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s",
+		s.SQL(), v.restart, phrase.Count(v.calls, "value"))
 	if v.next != nil {
 		f.Text += fmt.Sprintf(". Inserts will fail when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
 	}

@@ -135,7 +135,8 @@ func (m *member) moveTo(block span, after int64) (assignment, error) {
 
 	next, fits := firstValue(m.s, span{max(block.first, after+1), block.last})
 	if !fits || block.first == block.last { // PostgreSQL requires MINVALUE to be less than MAXVALUE.
-		return a, fmt.Errorf("the remaining values (%s) are too few for seqd feed to assign a new range to the sequence", m.direction().format(block))
+		return a, fmt.Errorf("the remaining values (%s) are too few for seqd feed to assign a new range to the sequence",
+			m.direction().format(block))
 	}
 
 	a.next = next

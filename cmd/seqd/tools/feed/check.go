@@ -81,7 +81,8 @@ func (in *inspection) unread(m *member) error {
 	}
 
 	for _, u := range in.db.Unread {
-		if u.What == s.String() || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return u.What == c.String() }) {
+		if u.What == s.String() ||
+			slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return u.What == c.String() }) {
 			return fmt.Errorf("cannot check %s", u)
 		}
 	}
@@ -167,7 +168,8 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	case m.need != needFirst:
 	case unread != nil:
 		m.problem = unread
-	case !m.group.exists && m.incomplete && !slices.ContainsFunc(m.group.members, func(other *member) bool { return other.db.fed }):
+	case !m.group.exists && m.incomplete &&
+		!slices.ContainsFunc(m.group.members, func(other *member) bool { return other.db.fed }):
 		// A new table in a managed database does not wait, because it would return the same values everywhere meanwhile.
 		// When the unavailable database returns, it gets a block too, and any duplicates are reported.
 		m.problem = errors.New("cannot assign the sequence its first range of values: another database is unavailable, so seqd feed cannot check which values that database has used")
@@ -186,7 +188,9 @@ func (f *Feeder) fitToColumns(m *member, s *pginspect.Sequence) {
 	at := max(position(m.s), m.group.reached)
 	ceiling := d.convert(s.Ceiling())
 	if m.need != needFirst && ceiling > m.limit && distance(at, m.limit) < widthOf(m.s, m.size) {
-		m.asides = append(m.asides, fmt.Sprintf("%s cannot store values beyond %d, so inserts into its table will fail. Widen the column", narrowest, limit))
+		m.asides = append(m.asides,
+			fmt.Sprintf("%s cannot store values beyond %d, so inserts into its table will fail. Widen the column",
+				narrowest, limit))
 		m.limit = ceiling
 		m.size = f.blockSize(m)
 	}
@@ -211,7 +215,8 @@ func (m *member) damageFromJump(s *pginspect.Sequence) string {
 
 	for _, c := range s.References {
 		if c.InUse() && directionOf(s).convert(s.Limit(c)) < m.limit {
-			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key that it references, so values assigned by seqd feed may not fit in it%s", c.SQL(), c.Type, override)
+			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key that it references, so values assigned by seqd feed may not fit in it%s",
+				c.SQL(), c.Type, override)
 		}
 	}
 
@@ -238,7 +243,8 @@ func (f *Feeder) checkRoom(j job) {
 
 		switch {
 		case m.need == needFirst && room < width:
-			reason := fmt.Sprintf("a block of %d values does not fit between the last allocated value %d and the limit of %d in database %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
+			reason := fmt.Sprintf("a block of %d values does not fit between the last allocated value %d and the limit of %d in database %s",
+				m.size, d.convert(at), d.convert(m.limit), m.db.name)
 			for _, each := range j {
 				each.leftAlone = reason
 			}

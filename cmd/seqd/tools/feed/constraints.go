@@ -48,7 +48,8 @@ func (j job) checkConstraints() {
 		for _, k := range m.constraints {
 			if text := a.rejection(k); text != "" && a.block.first > next && k.Allows(m.direction().convert(next)) {
 				for _, each := range j {
-					each.leftAlone = fmt.Sprintf("in database %s, %s; extend that range, or set a smaller --block", m.db.name, text)
+					each.leftAlone = fmt.Sprintf("in database %s, %s; extend that range, or set a smaller --block",
+						m.db.name, text)
 				}
 				return
 			}
@@ -69,14 +70,16 @@ func (a assignment) rejection(k pginspect.Constraint) string {
 		return ""
 	}
 
-	return fmt.Sprintf("the block of values %s does not fit column %s, because %d is outside %s", d.format(a.block), k.Column, value, k.Name)
+	return fmt.Sprintf("the block of values %s does not fit column %s, because %d is outside %s",
+		d.format(a.block), k.Column, value, k.Name)
 }
 
 // logRejections warns about each constraint that does not allow the whole block.
 func (a assignment) logRejections(log *slog.Logger) {
 	for _, k := range a.member.constraints {
 		if text := a.rejection(k); text != "" {
-			log.Warn("inserts will fail within the new block", "database", a.member.db.name, "sequence", a.member.s.SQL(), "detail", text,
+			log.Warn("inserts will fail within the new block",
+				"database", a.member.db.name, "sequence", a.member.s.SQL(), "detail", text,
 				"hint", "Add partitions or change the constraint, so that the table accepts the whole block.")
 		}
 	}

@@ -32,7 +32,8 @@ type counter struct {
 func openCounter(ctx context.Context, tx pgclient.Tx, name string, d direction) (*counter, error) {
 	c := &counter{tx: tx, direction: d, stride: 1, at: nowhere, end: math.MaxInt64}
 	err := tx.QueryRow(ctx, `SELECT n, to_regclass(n) IS NOT NULL
-FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), $1) AS n) AS resolved`, name).Scan(&c.name, &c.exists)
+FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), $1) AS n) AS resolved`, name).
+		Scan(&c.name, &c.exists)
 	if err != nil {
 		return nil, err
 	}
@@ -51,17 +52,21 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	}
 
 	var s pginspect.Sequence
-	err = tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
-		" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.sql+", pg_sequence WHERE seqrelid = $1::text::regclass",
+	err = tx.QueryRow(ctx,
+		"SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
+			" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.sql+
+			", pg_sequence WHERE seqrelid = $1::text::regclass",
 		c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max, &s.Values)
 	if err != nil {
 		return nil, err
 	}
 	if s.Values != "" {
-		return nil, fmt.Errorf("the sequence %s in seqd has the label option values=%s, but seqd feed requires a sequence without that label option", c.name, s.Values)
+		return nil, fmt.Errorf("the sequence %s in seqd has the label option values=%s, but seqd feed requires a sequence without that label option",
+			c.name, s.Values)
 	}
 	if directionOf(&s) != d {
-		return nil, fmt.Errorf("the sequence %s in seqd counts in the opposite direction from the database's sequence", c.name)
+		return nil, fmt.Errorf("the sequence %s in seqd counts in the opposite direction from the database's sequence",
+			c.name)
 	}
 
 	c.stride, c.at, c.end = stride(&s), position(&s), bounds(&s).last
@@ -87,7 +92,8 @@ func (c *counter) advance(ctx context.Context, to int64) error {
 
 func (c *counter) create(ctx context.Context, at int64) error {
 	err := c.tx.Exec(ctx, pgsql.Format("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
-		c.schema, c.sql, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pgsql.Literal(c.name), c.direction.convert(at)))
+		c.schema, c.sql, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64),
+		pgsql.Literal(c.name), c.direction.convert(at)))
 	c.exists = true
 	c.at = at
 	return err
@@ -150,7 +156,8 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 // sequence's block of values and its floor (see member.floor). If there is no such row, the block is empty.
 func (c *counter) recorded(ctx context.Context, holder string) (block span, floor int64, err error) {
 	var b pginspect.Block
-	err = c.tx.QueryRow(ctx, "SELECT first, last, floor FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2", c.name, holder).
+	err = c.tx.QueryRow(ctx, "SELECT first, last, floor FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2",
+		c.name, holder).
 		Scan(&b.First, &b.Last, &floor)
 	if errors.Is(err, pgclient.ErrNoRows) {
 		return noBlock, nowhere, nil
@@ -175,7 +182,8 @@ func (c *counter) raiseFloors(ctx context.Context, floor int64) error {
 		further = "least"
 	}
 	return c.tx.Exec(ctx, "UPDATE seqd_feed.blocks SET floor = "+further+
-		"(floor, $2::int8) WHERE sequence = $1 OR sequence IN (SELECT name FROM seqd_feed.aliases WHERE sequence = $1)", c.name, c.direction.convert(floor))
+		"(floor, $2::int8) WHERE sequence = $1 OR sequence IN (SELECT name FROM seqd_feed.aliases WHERE sequence = $1)",
+		c.name, c.direction.convert(floor))
 }
 
 // frozen reports whether the counter has reached its bound, as it has after source.freeze.
@@ -210,16 +218,19 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 // claim registers a database as a shard. It fails if that shard would overlap the shard of another database.
 func (c *counter) claim(ctx context.Context, shard Shard, database string) error {
 	var other Shard
-	err := c.tx.QueryRow(ctx, "SELECT number, shards FROM seqd_feed.shards WHERE sequence = $1 AND (shards <> $3 OR number = $2 AND database <> $4) LIMIT 1",
+	err := c.tx.QueryRow(ctx,
+		"SELECT number, shards FROM seqd_feed.shards WHERE sequence = $1 AND (shards <> $3 OR number = $2 AND database <> $4) LIMIT 1",
 		c.name, shard.Number, shard.Of, database).Scan(&other.Number, &other.Of)
 	switch {
 	case err == nil:
-		return fmt.Errorf("--shard %d/%d would generate some of the same IDs as another database, on which seqd return was already run with --shard %d/%d", shard.Number, shard.Of, other.Number, other.Of)
+		return fmt.Errorf("--shard %d/%d would generate some of the same IDs as another database, on which seqd return was already run with --shard %d/%d",
+			shard.Number, shard.Of, other.Number, other.Of)
 	case !errors.Is(err, pgclient.ErrNoRows):
 		return err
 	}
 
-	return c.tx.Exec(ctx, "INSERT INTO seqd_feed.shards VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", c.name, shard.Number, shard.Of, database)
+	return c.tx.Exec(ctx, "INSERT INTO seqd_feed.shards VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING",
+		c.name, shard.Number, shard.Of, database)
 }
 
 // setEnd sets the increment and the MAXVALUE of the seqd sequence. For a descending sequence, it sets MINVALUE
@@ -230,7 +241,8 @@ func (c *counter) setEnd(ctx context.Context, end, increment int64) error {
 		bound = "MINVALUE"
 	}
 
-	err := c.tx.Exec(ctx, pgsql.Format("ALTER SEQUENCE %s AS bigint INCREMENT %d %s %d", c.sql, increment, bound, c.direction.convert(end)))
+	err := c.tx.Exec(ctx, pgsql.Format("ALTER SEQUENCE %s AS bigint INCREMENT %d %s %d",
+		c.sql, increment, bound, c.direction.convert(end)))
 	c.end = end
 	return err
 }

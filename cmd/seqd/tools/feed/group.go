@@ -191,7 +191,8 @@ func (g *group) duplicates(m *member) (found []string) {
 		}
 
 		if both := mine.intersect(theirs); !both.empty() {
-			found = append(found, fmt.Sprintf("%s and %s may both have returned the values %s", m, other, g.direction.format(both)))
+			found = append(found, fmt.Sprintf("%s and %s may both have returned the values %s",
+				m, other, g.direction.format(both)))
 		}
 	}
 

@@ -122,7 +122,8 @@ func (m *member) direction() direction { return directionOf(m.s) }
 // counterName returns the name that represents s in seqd. An unprintable character becomes the literal text of its
 // escape sequence, because regclass does not accept the U&"…" syntax.
 func counterName(s *pginspect.Sequence) string {
-	return strings.TrimPrefix(pgsql.Identifier(s.Schema).String(), "U&") + "." + strings.TrimPrefix(pgsql.Identifier(s.Name).String(), "U&")
+	return strings.TrimPrefix(pgsql.Identifier(s.Schema).String(), "U&") + "." +
+		strings.TrimPrefix(pgsql.Identifier(s.Name).String(), "U&")
 }
 
 // holder returns the string that identifies the sequence in the table seqd_feed.blocks. It consists of the server's
@@ -171,7 +172,15 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	// of values, because the original may have moved on since it was copied.
 	byBlock := map[pginspect.Block][]*member{}
 	for i, s := range db.sequences {
-		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere, reserved: noBlock, unchecked: db.unchecked}
+		m := &member{
+			db:        db,
+			s:         s,
+			history:   histories[s.OID],
+			key:       counterName(s),
+			rows:      nowhere,
+			reserved:  noBlock,
+			unchecked: db.unchecked,
+		}
 		m.rate = m.history.rate
 		m.names = append([]string{m.key}, db.columns[s.OID]...)
 		members[i] = m
@@ -242,7 +251,8 @@ func (m *member) recoverNote(src *sourceState) bool {
 	}
 
 	for _, r := range src.byBlock[block] {
-		if r.holder == m.holder() || r.holder == m.holder()+previousSuffix || src.resolve(r.counter) == src.resolve(counterName(m.s)) {
+		if r.holder == m.holder() || r.holder == m.holder()+previousSuffix ||
+			src.resolve(r.counter) == src.resolve(counterName(m.s)) {
 			m.adopt(defaultNote(m.s), r.counter)
 			return true
 		}
@@ -260,7 +270,9 @@ func (m *member) recoverNote(src *sourceState) bool {
 func (m *member) inheritNote(originals []*member, src *sourceState) {
 	var keys []string
 	note := defaultNote(m.s)
-	originals = slices.DeleteFunc(slices.Clone(originals), func(o *member) bool { return o.s.Increment != m.s.Increment })
+	originals = slices.DeleteFunc(slices.Clone(originals), func(o *member) bool {
+		return o.s.Increment != m.s.Increment
+	})
 	for _, o := range originals {
 		keys = append(keys, o.key)
 	}

@@ -31,16 +31,27 @@ func newMetrics() *metrics {
 	}
 
 	m := &metrics{
-		seconds: gauges("block_lasts_seconds", "Estimated time until the range of values (block) assigned to the sequence is used up at the current rate, in seconds.", "database", "sequence"),
-		values:  gauges("block_left_values", "Number of values left in the range (block) that seqd feed has assigned to the sequence.", "database", "sequence"),
-		failing: gauges("sequence_failing", "1 if the sequence needs a new range of values (block), but seqd feed could not assign one at its last check.", "database", "sequence"),
-		skipped: gauges("sequence_left_alone", "1 for each sequence that seqd feed deliberately does not manage.", "database", "sequence"),
+		seconds: gauges("block_lasts_seconds",
+			"Estimated time until the range of values (block) assigned to the sequence is used up at the current rate, in seconds.",
+			"database", "sequence"),
+		values: gauges("block_left_values",
+			"Number of values left in the range (block) that seqd feed has assigned to the sequence.",
+			"database", "sequence"),
+		failing: gauges("sequence_failing",
+			"1 if the sequence needs a new range of values (block), but seqd feed could not assign one at its last check.",
+			"database", "sequence"),
+		skipped: gauges("sequence_left_alone", "1 for each sequence that seqd feed deliberately does not manage.",
+			"database", "sequence"),
 
 		databaseUp: gauges("database_up", "1 if the last poll could read the database.", "database"),
 		sourceUp:   gauges("source_up", "1 if the seqd server was available during the last poll.").WithLabelValues(),
-		healthy:    gauges("healthy", "1 if nothing failed in the last poll, and the remaining values of every managed sequence last for at least a tenth of --ahead.").WithLabelValues(),
-		polled:     gauges("last_poll_timestamp_seconds", "Time at which the last poll finished.").WithLabelValues(),
-		overlapped: gauges("last_overlap_timestamp_seconds", "Time at which seqd feed last found that two databases could return the same values; 0 if it never did.").WithLabelValues(),
+		healthy: gauges("healthy",
+			"1 if nothing failed in the last poll, and the remaining values of every managed sequence last for at least a tenth of --ahead.").
+			WithLabelValues(),
+		polled: gauges("last_poll_timestamp_seconds", "Time at which the last poll finished.").WithLabelValues(),
+		overlapped: gauges("last_overlap_timestamp_seconds",
+			"Time at which seqd feed last found that two databases could return the same values; 0 if it never did.").
+			WithLabelValues(),
 		duplicates: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "seqd_feed_possible_duplicates_total",
 			Help: "Number of times that seqd feed found that two databases may have generated the same values.",

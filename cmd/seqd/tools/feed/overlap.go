@@ -57,7 +57,8 @@ func (m *member) findOverlap() *overlap {
 	}
 
 	describe := func(cause string, other any, both span) *overlap {
-		return &overlap{detail: fmt.Sprintf("%s and %s could both return the values %s, because %s", m, other, g.direction.format(both), cause)}
+		return &overlap{detail: fmt.Sprintf("%s and %s could both return the values %s, because %s",
+			m, other, g.direction.format(both), cause)}
 	}
 
 	wasFed := m.db.fed || slices.ContainsFunc(g.records, func(r record) bool { return r.belongsTo(m.db) })
@@ -76,7 +77,8 @@ func (m *member) findOverlap() *overlap {
 			if !both.empty() {
 				o = describe("the bounds of the first were altered", other, both)
 			}
-		case n.Server == other.db.server || (!both.empty() && !m.ownsBlock() && (n.Server != "" || m.sharesName(other))):
+		case n.Server == other.db.server ||
+			(!both.empty() && !m.ownsBlock() && (n.Server != "" || m.sharesName(other))):
 			o = describe("one is a copy of the other", other, own)
 			o.unused = position(m.s) < g.direction.convert(m.s.Start)
 		case !both.empty() && m.ownsBlock() && other.ownsBlock():
@@ -100,7 +102,8 @@ func (m *member) findOverlap() *overlap {
 	}
 
 	if g.merged && m.incomplete && n != nil && position(m.s) < g.floor {
-		return describe("two counters have allocated them", "a database that is unavailable", own.intersect(span{nowhere, g.floor}))
+		return describe("two counters have allocated them", "a database that is unavailable",
+			own.intersect(span{nowhere, g.floor}))
 	}
 
 	return nil
@@ -142,7 +145,9 @@ func (m *member) refuseIfInseparable() {
 		}
 
 		if both := m.conflict(peer); !both.empty() {
-			m.overlap = &overlap{detail: fmt.Sprintf("%s and %s have the same name or fill the same column, and could both return the values %s", m, peer, ascending.format(both))}
+			m.overlap = &overlap{detail: fmt.Sprintf(
+				"%s and %s have the same name or fill the same column, and could both return the values %s",
+				m, peer, ascending.format(both))}
 			m.problem = fmt.Errorf("%s. They cannot get separate ranges, because their limits or directions differ, so the first gets no new block; "+
 				"give both sequences the same direction, and change them and their columns to bigint", m.overlap.detail)
 			return

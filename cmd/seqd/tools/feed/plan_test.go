@@ -110,7 +110,8 @@ func TestDecide(t *testing.T) {
 func TestRenamedSequenceKeepsItsGroup(t *testing.T) {
 	renamed := fed(serial(1, "t", 5), "a", 1, 20_000)
 	renamed.Name = "u"
-	m := planned(newSourceState(), nil, one(renamed), one(fed(serial(1, "t", 20_001), "b", 20_001, 40_000)), one(serial(1, "u", 5)))
+	m := planned(newSourceState(), nil, one(renamed), one(fed(serial(1, "t", 20_001), "b", 20_001, 40_000)),
+		one(serial(1, "u", 5)))
 	if m[0].group != m[1].group || m[0].group != m[2].group {
 		t.Errorf("the counters are %s, %s and %s", m[0].group.counter, m[1].group.counter, m[2].group.counter)
 	}
@@ -125,7 +126,8 @@ func TestRenameDoesNotExhaustANarrowSequence(t *testing.T) {
 
 	m := planned(src, nil, one(renamed), one(fed(serial(1, "big", 5e9), "b", 4e9, 5e9)))
 	if m[0].group == m[1].group || m[0].problem == nil {
-		t.Errorf("the counters are %s and %s, and the problem is %v", m[0].group.counter, m[1].group.counter, m[0].problem)
+		t.Errorf("the counters are %s and %s, and the problem is %v",
+			m[0].group.counter, m[1].group.counter, m[0].problem)
 	}
 }
 
@@ -149,20 +151,25 @@ func TestBoundsOfABlockWithoutANote(t *testing.T) {
 		key       string
 		max       int64
 	}{
-		{"a limit that the user chose", newSourceState(), nil, []*pginspect.Sequence{withBounds(), original(1, "s")}, "public.copy", 20_000},
-		{"a copied table", newSourceState(), identity, []*pginspect.Sequence{withBounds(), original(1, "s")}, "public.s", math.MaxInt32},
-		{"a copy of one of two tables", newSourceState(), identity, []*pginspect.Sequence{withBounds(), original(1, "s"), original(3, "t")}, "public.copy", math.MaxInt32},
+		{"a limit that the user chose", newSourceState(), nil, []*pginspect.Sequence{withBounds(), original(1, "s")},
+			"public.copy", 20_000},
+		{"a copied table", newSourceState(), identity, []*pginspect.Sequence{withBounds(), original(1, "s")},
+			"public.s", math.MaxInt32},
+		{"a copy of one of two tables", newSourceState(), identity,
+			[]*pginspect.Sequence{withBounds(), original(1, "s"), original(3, "t")}, "public.copy", math.MaxInt32},
 		{"a replaced comment", recorded, nil, one(withBounds()), "public.before", math.MaxInt32},
 	} {
 		if m := planned(c.src, c.change, c.sequences)[0]; m.key != c.key || m.s.Unfed().Max != c.max {
-			t.Errorf("%s: the key is %s and the limit is %d, want %s and %d", c.name, m.key, m.s.Unfed().Max, c.key, c.max)
+			t.Errorf("%s: the key is %s and the limit is %d, want %s and %d",
+				c.name, m.key, m.s.Unfed().Max, c.key, c.max)
 		}
 	}
 }
 
 func TestDuplicatesOfANewTable(t *testing.T) {
 	old := func(server string) *pginspect.Sequence { return fed(serial(1, "old", 5), server, 1, 20_000) }
-	m := planned(newSourceState(), nil, []*pginspect.Sequence{serial(2, "s", 500), old("a")}, []*pginspect.Sequence{serial(2, "s", 300), old("b")})
+	m := planned(newSourceState(), nil, []*pginspect.Sequence{serial(2, "s", 500), old("a")},
+		[]*pginspect.Sequence{serial(2, "s", 300), old("b")})
 	if got := strings.Join(m[0].group.duplicates(m[0]), "\n"); !strings.HasSuffix(got, "the values 1 to 300") {
 		t.Errorf("fed databases: %q", got)
 	}
@@ -202,7 +209,11 @@ func TestFirstValue(t *testing.T) {
 	for range 10_000 {
 		step := 1 + random.Int64N(60)
 		values := 10 + random.Uint64N(100)
-		s := &pginspect.Sequence{Increment: step * (1 - 2*random.Int64N(2)), Last: random.Int64N(2000) - 1000, Called: random.IntN(2) == 0}
+		s := &pginspect.Sequence{
+			Increment: step * (1 - 2*random.Int64N(2)),
+			Last:      random.Int64N(2000) - 1000,
+			Called:    random.IntN(2) == 0,
+		}
 		first := position(s) + 1 + random.Int64N(200)
 		block := span{first, first + int64(widthOf(s, values)) - 1}
 		next, fits := firstValue(s, block)

@@ -10,7 +10,9 @@ import (
 
 // TargetPrivileges returns the statements that let a role run seqd feed and seqd return on a database. It also
 // returns remarks to show to the user.
-func TargetPrivileges(ctx context.Context, conn *pgclient.Conn, r *pginspect.Role) (sql []pgsql.Text, notes []string, err error) {
+func TargetPrivileges(
+	ctx context.Context, conn *pgclient.Conn, r *pginspect.Role,
+) (sql []pgsql.Text, notes []string, err error) {
 	read, err := r.GrantsToRead(ctx, conn)
 	if err != nil {
 		return nil, nil, err
@@ -27,7 +29,9 @@ func TargetPrivileges(ctx context.Context, conn *pgclient.Conn, r *pginspect.Rol
 // SourcePrivileges returns the statements that give a role the privileges that seqd feed needs in seqd. There, seqd
 // feed creates a sequence for each target sequence. The statements also make the role the owner of the existing
 // sequences of that kind.
-func SourcePrivileges(ctx context.Context, conn *pgclient.Conn, r *pginspect.Role) (sql []pgsql.Text, notes []string, err error) {
+func SourcePrivileges(
+	ctx context.Context, conn *pgclient.Conn, r *pginspect.Role,
+) (sql []pgsql.Text, notes []string, err error) {
 	var name string
 	if err := conn.QueryRow(ctx, "SELECT current_database()").Scan(&name); err != nil {
 		return nil, nil, err
@@ -44,7 +48,8 @@ func SourcePrivileges(ctx context.Context, conn *pgclient.Conn, r *pginspect.Rol
 	if err := conn.Each(ctx, `SELECT relname FROM pg_class
 WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases'), to_regclass('seqd_feed.shards')) ORDER BY 1`, []any{&name}, func() {
 		hasBlocks = hasBlocks || name == "blocks"
-		sql = append(sql, pgsql.Format("GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO %s", pgsql.Name("seqd_feed", name), r.Name))
+		sql = append(sql, pgsql.Format("GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO %s",
+			pgsql.Name("seqd_feed", name), r.Name))
 	}); err != nil || !hasBlocks {
 		return sql, nil, err
 	}

@@ -78,10 +78,13 @@ func (p *poll) failure() error {
 	}
 
 	if unavailable > 0 {
-		errs = append(errs, fmt.Errorf("%d of %d databases could not be read; see the messages above", unavailable, len(p.targets)))
+		errs = append(errs, fmt.Errorf("%d of %d databases could not be read; see the messages above",
+			unavailable, len(p.targets)))
 	}
 	if failed > 0 {
-		errs = append(errs, fmt.Errorf("%d of %d sequences could not get or verify a block of values; see the messages above", failed, len(p.members)))
+		errs = append(errs,
+			fmt.Errorf("%d of %d sequences could not get or verify a block of values; see the messages above",
+				failed, len(p.members)))
 	}
 
 	err := errors.Join(errs...)
@@ -98,16 +101,20 @@ func (f *Feeder) announce(done []assignment) {
 	for _, a := range done {
 		m := a.member
 		b := a.member.direction().block(a.block)
-		f.Log.Info("assigned block of values to sequence", "database", m.db.name, "sequence", m.s.SQL(), "first", b.First, "last", b.Last, "reason", m.need)
+		f.Log.Info("assigned block of values to sequence",
+			"database", m.db.name, "sequence", m.s.SQL(), "first", b.First, "last", b.Last, "reason", m.need)
 		if distance(a.block.first, a.block.last) < widthOf(m.s, m.size)-1 {
-			f.Log.Warn("assigned fewer values than wanted, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
+			f.Log.Warn("assigned fewer values than wanted, because the sequence is near its limit",
+				"database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
 		}
 
 		a.logRejections(f.Log)
 		u := m.untrusted
-		if u != nil && m.direction().convert(u.Value) >= a.block.first && m.direction().convert(u.Value) <= a.block.last {
+		if u != nil && m.direction().convert(u.Value) >= a.block.first &&
+			m.direction().convert(u.Value) <= a.block.last {
 			f.collisions.Add(1)
-			f.Log.Error("block contains an ID that a table already holds", "database", m.db.name, "sequence", m.s.SQL(), "detail", untrustedText(u))
+			f.Log.Error("block contains an ID that a table already holds",
+				"database", m.db.name, "sequence", m.s.SQL(), "detail", untrustedText(u))
 		}
 		if !m.foreign {
 			continue
@@ -123,8 +130,10 @@ func (f *Feeder) announce(done []assignment) {
 
 		for _, both := range m.group.blocksElsewhere(m) {
 			f.metrics.overlapped.SetToCurrentTime()
-			f.Log.Warn("possible duplicate IDs: sequence has used values that are assigned to a database not listed in --to", "database", m.db.name, "sequence", m.s.SQL(),
-				"values", m.direction().format(both), "hint", "Add the missing database to --to and run seqd feed now. Then check whether both databases have rows with IDs in the range that this message shows.")
+			f.Log.Warn("possible duplicate IDs: sequence has used values that are assigned to a database not listed in --to",
+				"database", m.db.name, "sequence", m.s.SQL(),
+				"values", m.direction().format(both),
+				"hint", "Add the missing database to --to and run seqd feed now. Then check whether both databases have rows with IDs in the range that this message shows.")
 		}
 	}
 }
@@ -177,7 +186,8 @@ func (f *Feeder) reportOverlaps(p *poll) {
 		switch {
 		case o == nil || text == m.history.overlap:
 		case o.unused:
-			f.Log.Warn("copied sequence needs its own range", "detail", o.detail, "hint", "Do not write to the copy until it has a new block of values.")
+			f.Log.Warn("copied sequence needs its own range",
+				"detail", o.detail, "hint", "Do not write to the copy until it has a new block of values.")
 		default:
 			f.overlaps.Add(1)
 			f.Log.Error("overlapping ranges", "detail", o.detail,
@@ -220,7 +230,8 @@ func (f *Feeder) reportServers(p *poll) {
 	}
 
 	if f.running { // Once and DryRun return these errors instead of logging them.
-		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks of values", "seqd is available again")
+		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks of values",
+			"seqd is available again")
 		logChange("patterns", p.unmatched, "pattern matches no sequence", "all patterns match")
 	}
 }
@@ -243,7 +254,8 @@ func (f *Feeder) logVerdict(m *member, l Line) {
 	case errors.Is(m.problem, errHeldBack):
 		f.Log.Info("sequence is unchanged", "database", l.Database, "sequence", l.Sequence, "reason", l.Problem)
 	case l.Problem != "" && m.problem == nil:
-		f.Log.Error("cannot keep the values of sequence unique", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
+		f.Log.Error("cannot keep the values of sequence unique",
+			"database", l.Database, "sequence", l.Sequence, "error", l.Problem)
 	case l.Problem != "" && l.Fed:
 		f.Log.Warn("cannot assign a block of values to sequence", "database", l.Database, "sequence", l.Sequence,
 			"values_left", l.Left, "time_left", formatTimeLeft(l.Lasts), "error", l.Problem)

@@ -14,7 +14,9 @@ import (
 // readRows searches the columns of each sequence for the values after the forward coordinate that the function "after"
 // returns. It stores the furthest value that counts in member.rows, and returns the values that are set aside. A leap
 // across a large gap causes a warning.
-func (in *inspection) readRows(ctx context.Context, members []*member, after func(*member) (at int64, leap bool)) map[*member]pginspect.Rows {
+func (in *inspection) readRows(
+	ctx context.Context, members []*member, after func(*member) (at int64, leap bool),
+) map[*member]pginspect.Rows {
 	var searches []pginspect.RowSearch
 	var searched []*member
 	for _, m := range members {
@@ -176,10 +178,16 @@ func (in *inspection) passNearPlaceholders(ctx context.Context, found map[*membe
 			limit, _ := in.sequences[m.s.OID].OwnCapacity()
 			if far := d.convert(rows.Far.Value); distance(position(m.s), far) < distance(far, d.convert(limit))/100 {
 				resume[m] = far - 1
-				m.setAside([]pginspect.Aside{{Column: rows.Far.Column, Why: fmt.Sprintf("contains %d after a large gap. The sequence continues after it", rows.Far.Value)}})
+				m.setAside([]pginspect.Aside{{
+					Column: rows.Far.Column,
+					Why: fmt.Sprintf("contains %d after a large gap. The sequence continues after it",
+						rows.Far.Value),
+				}})
 			}
 		}
 
-		maps.Copy(found, in.readRows(ctx, slices.Collect(maps.Keys(resume)), func(m *member) (int64, bool) { return resume[m], false }))
+		maps.Copy(found, in.readRows(ctx, slices.Collect(maps.Keys(resume)), func(m *member) (int64, bool) {
+			return resume[m], false
+		}))
 	}
 }

@@ -196,7 +196,8 @@ func (f *Feeder) assignInBackground(ctx context.Context, j job) (again bool) {
 	done, err := assign(ctx, &f.source, j, j.maxWait())
 	f.announce(done)
 	if err != nil && ctx.Err() == nil && !pgclient.IsLockTimeout(err) && !errors.Is(err, errChanged) {
-		f.Log.Warn("could not assign block of values to locked sequence", "database", j[0].db.name, "sequence", j[0].s.SQL(),
+		f.Log.Warn("could not assign block of values to locked sequence",
+			"database", j[0].db.name, "sequence", j[0].s.SQL(),
 			"error", pgclient.Reason(err))
 	}
 

@@ -20,12 +20,14 @@ func Table(lines []Line, rows int) string {
 			fmt.Fprintf(w, "%s\t%s\tnot managed\t\t\t%s\n", l.Database, l.Sequence, l.Problem+l.LeftAlone)
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, formatTimeLeft(l.Lasts), l.Problem)
+		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n",
+			l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, formatTimeLeft(l.Lasts), l.Problem)
 	}
 
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if more := len(lines) - rows; more > 0 {
-		fmt.Fprintf(&b, "and %d more sequences, whose blocks of values will last longer than those listed above\n", more)
+		fmt.Fprintf(&b,
+			"and %d more sequences, whose blocks of values will last longer than those listed above\n", more)
 	}
 
 	return b.String()

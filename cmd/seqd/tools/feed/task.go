@@ -53,7 +53,9 @@ func (f *Feeder) await(started []<-chan struct{}) {
 
 // busy reports whether any work is running or has yet to be collected.
 func (f *Feeder) busy() bool {
-	return f.admission != nil || slices.ContainsFunc(f.targets, func(t *target) bool { return t.reading != nil || t.task != nil }) || f.background.busy()
+	return f.admission != nil ||
+		slices.ContainsFunc(f.targets, func(t *target) bool { return t.reading != nil || t.task != nil }) ||
+		f.background.busy()
 }
 
 // reading is one attempt to read a target. Its results are valid when done is closed.
@@ -111,12 +113,14 @@ func (f *Feeder) collectReadings() (databases []*database) {
 		case isClosed(r.done):
 			t.accept(r)
 		case time.Since(r.began) > overdue+2*t.readTime:
-			t.latest, t.err = nil, fmt.Errorf("%s: the server has not answered for %v", t.name, time.Since(r.began).Round(time.Second))
+			t.latest, t.err = nil, fmt.Errorf("%s: the server has not answered for %v",
+				t.name, time.Since(r.began).Round(time.Second))
 			t.giveUp()
 		}
 
 		db := t.latest
-		if db != nil && !slices.ContainsFunc(databases, func(other *database) bool { return other.server == db.server }) {
+		if db != nil &&
+			!slices.ContainsFunc(databases, func(other *database) bool { return other.server == db.server }) {
 			databases = append(databases, db)
 		}
 	}

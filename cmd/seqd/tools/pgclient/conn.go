@@ -193,7 +193,8 @@ func (c *Conn) Transact(ctx context.Context, lockTimeout time.Duration, f func(T
 		return err
 	}
 
-	idle := pgsql.Format(", pg_catalog.set_config('idle_in_transaction_session_timeout', '%d', true)", idleTimeout.Milliseconds())
+	idle := pgsql.Format(", pg_catalog.set_config('idle_in_transaction_session_timeout', '%d', true)",
+		idleTimeout.Milliseconds())
 	if _, err := tx.Exec(ctx, string(localSettings(lockTimeout)+idle)); err != nil {
 		return errors.Join(err, tx.Rollback(ctx))
 	}

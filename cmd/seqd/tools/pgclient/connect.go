@@ -63,7 +63,9 @@ func connectWritable(ctx context.Context, p *conninfo.Params, adjust adjustment,
 
 // connectPreferring uses validate unless the user has set target_session_attrs. If that rejects a host and finds no other,
 // orAny makes it accept the first one.
-func connectPreferring(ctx context.Context, p *conninfo.Params, adjust adjustment, validate pgconn.ValidateConnectFunc, orAny bool) (*Conn, error) {
+func connectPreferring(
+	ctx context.Context, p *conninfo.Params, adjust adjustment, validate pgconn.ValidateConnectFunc, orAny bool,
+) (*Conn, error) {
 	if p.TargetSessionAttrs() != "" {
 		return connect(ctx, p, defaultApplication, adjust)
 	}
@@ -73,7 +75,8 @@ func connectPreferring(ctx context.Context, p *conninfo.Params, adjust adjustmen
 		adjust(cfg)
 		cfg.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
 			err := validate(ctx, c)
-			rejected = rejected || errors.Is(err, pgconn.ErrReadOnlyConnection) || errors.Is(err, pgconn.ErrStandbyConnection)
+			rejected = rejected || errors.Is(err, pgconn.ErrReadOnlyConnection) ||
+				errors.Is(err, pgconn.ErrStandbyConnection)
 			return err
 		}
 	})
@@ -140,7 +143,8 @@ func DatabaseOf(dsn string) (string, error) {
 func keepNotice(c *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Code == notGranted {
 		c.CustomData()[notGranted] = pgsql.Printable(n.Message)
-	} else if list, _ := c.CustomData()[warnings].([]string); n.SeverityUnlocalized == "WARNING" && len(list) < maxWarnings {
+	} else if list, _ := c.CustomData()[warnings].([]string); n.SeverityUnlocalized == "WARNING" &&
+		len(list) < maxWarnings {
 		c.CustomData()[warnings] = append(list, pgsql.Printable(strings.TrimSpace(n.Message+". "+n.Hint)))
 	}
 }

@@ -16,7 +16,8 @@ func TestScanFindsRelations(t *testing.T) {
 		"SELECT 1 FROM pg_class JOIN s.j ON (true), (SELECT a.b FROM ONLY s.o) a, s.last":               "s.j s.o s.last",
 		"INSERT INTO s.i (a, b) SELECT x.a, x.b FROM s.f x ON CONFLICT (a) DO UPDATE SET a = x.a":       "s.i s.f",
 		"UPDATE s.u SET a = 1 FROM s.f; DELETE FROM s.d USING s.e; LOCK TABLE s.l, s.m":                 "s.u s.f s.d s.e s.l s.m",
-		"SELECT " + pgsql.Literal("\\'\n") + " FROM " + hostile + ", s.t":                               hostile.String() + " s.t",
+		"SELECT " + pgsql.Literal("\\'\n") + " FROM " + hostile +
+			", s.t": hostile.String() + " s.t",
 	} {
 		if got := strings.Join(scan(sql).relations, " "); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)

@@ -8,9 +8,18 @@ import (
 // TestParseDSN checks that a malformed connection string is an error instead of selecting the default host.
 func TestParseDSN(t *testing.T) {
 	for _, dsn := range []string{
-		"", "shop", "my shop", "shop.v2", "dbname='a:b'", "dbname=shop application_name=x TimeZone=UTC", "postgres:///shop",
-		"host=127.0.0.1 statement_timeout=5", "port=1 host = /tmp seqd.max_staleness=0", "postgres://127.0.0.1?work_mem=1MB",
-		"postgresql://me:secret@[::1]:5/shop?work_mem=1MB", "postgres:///shop?host=/tmp&work_mem=1MB",
+		"",
+		"shop",
+		"my shop",
+		"shop.v2",
+		"dbname='a:b'",
+		"dbname=shop application_name=x TimeZone=UTC",
+		"postgres:///shop",
+		"host=127.0.0.1 statement_timeout=5",
+		"port=1 host = /tmp seqd.max_staleness=0",
+		"postgres://127.0.0.1?work_mem=1MB",
+		"postgresql://me:secret@[::1]:5/shop?work_mem=1MB",
+		"postgres:///shop?host=/tmp&work_mem=1MB",
 	} {
 		if _, err := parseDSN(dsn); err != nil {
 			t.Errorf("%q: %v", dsn, err)
@@ -18,13 +27,22 @@ func TestParseDSN(t *testing.T) {
 	}
 
 	for _, dsn := range []string{
-		"127.0.0.1", "127.0.0.1:5432", "me:secret@127.0.0.1/shop", "postgres:/me:secret@127.0.0.1/shop",
-		"postgress://me:secret@127.0.0.1/shop?sslmode=disable", "jdbc:postgresql://127.0.0.1/shop?password=secret",
-		" postgres://me:secret@127.0.0.1/shop?sslmode=disable", "pg=postgres://me:secret@127.0.0.1/shop",
-		"hots=127.0.0.1 password=secret", "Host=127.0.0.1;Password=secret", "hostaddr=localhost", "postgres://me:secret@/shop?hots=127.0.0.1",
+		"127.0.0.1",
+		"127.0.0.1:5432",
+		"me:secret@127.0.0.1/shop",
+		"postgres:/me:secret@127.0.0.1/shop",
+		"postgress://me:secret@127.0.0.1/shop?sslmode=disable",
+		"jdbc:postgresql://127.0.0.1/shop?password=secret",
+		" postgres://me:secret@127.0.0.1/shop?sslmode=disable",
+		"pg=postgres://me:secret@127.0.0.1/shop",
+		"hots=127.0.0.1 password=secret",
+		"Host=127.0.0.1;Password=secret",
+		"hostaddr=localhost",
+		"postgres://me:secret@/shop?hots=127.0.0.1",
 	} {
 		_, err := parseDSN(dsn)
-		if err == nil || !strings.HasPrefix(err.Error(), "invalid connection string: ") || strings.Contains(err.Error(), "secret") {
+		if err == nil || !strings.HasPrefix(err.Error(), "invalid connection string: ") ||
+			strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", dsn, err)
 		}
 	}

@@ -27,12 +27,14 @@ func HasCode(err error, codes ...string) bool {
 
 // Reason formats err as printable text for users. For a server error it returns the message and the SQLSTATE.
 func Reason(err error) string {
-	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return "the server closed the connection"
 	}
 
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		reason := fmt.Sprintf("%s (SQLSTATE %s)", pgsql.Printable(connstring.Hide(pg.Message)), pgsql.Printable(pg.Code))
+		reason := fmt.Sprintf("%s (SQLSTATE %s)",
+			pgsql.Printable(connstring.Hide(pg.Message)), pgsql.Printable(pg.Code))
 		if pg.Code == "40003" && pg.Detail != "" { // seqd uses the detail to say whether the change is committed.
 			reason += ". " + strings.TrimSuffix(pgsql.Printable(pg.Detail), ".")
 		}

@@ -41,7 +41,9 @@ var ErrChanged = errors.New("another session has changed the relation")
 //
 // A superuser does not run a query that could call the code of a less privileged role. The result of such a query
 // is a *UserCodeError, which does not affect the remaining queries.
-func (c *Conn) Batch(ctx context.Context, lockTimeout time.Duration, queries []Query, read func(i int, row Row) error) error {
+func (c *Conn) Batch(
+	ctx context.Context, lockTimeout time.Duration, queries []Query, read func(i int, row Row) error,
+) error {
 	for _, q := range queries {
 		var name string
 		if r := q.Reads; r != nil {
@@ -168,7 +170,8 @@ func CutAdvice(message string) (string, bool) { return strings.CutSuffix(message
 // WatcherDSN returns a connection string for a role named watcher, quoted for a shell.
 func (c *Conn) WatcherDSN() string {
 	cfg := c.conn.Config()
-	dsn := "host=" + dsnValue(connstring.Name(cfg.Host)) + " port=" + strconv.Itoa(int(cfg.Port)) + " dbname=" + dsnValue(connstring.Name(cfg.Database)) + " user=watcher"
+	dsn := "host=" + dsnValue(connstring.Name(cfg.Host)) + " port=" + strconv.Itoa(int(cfg.Port)) +
+		" dbname=" + dsnValue(connstring.Name(cfg.Database)) + " user=watcher"
 	return pgsql.Printable(phrase.ShellQuote(dsn))
 }
 
@@ -284,7 +287,8 @@ func eventTriggerCode(ctx context.Context, q querier, sql pgsql.Text) (string, e
 	occurs := func(tag string) bool { return strings.Contains(string(sql), tag) }
 	if err := q.Each(ctx, "SELECT evtfoid, evtevent, evttags FROM pg_event_trigger WHERE evtenabled <> 'D' AND evtevent <> 'login' ORDER BY evtname",
 		[]any{&function, &event, &tags}, func() {
-			if (tags == nil || slices.ContainsFunc(tags, occurs)) && (strings.HasPrefix(event, "ddl_") || occurs("ALTER TABLE")) {
+			if (tags == nil || slices.ContainsFunc(tags, occurs)) &&
+				(strings.HasPrefix(event, "ddl_") || occurs("ALTER TABLE")) {
 				functions = append(functions, reference{"proc", function})
 			}
 		}); err != nil {

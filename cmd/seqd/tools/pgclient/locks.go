@@ -49,7 +49,8 @@ func (b Blocker) String() string {
 // Blockers returns, by sequence OID, the other transactions that hold a lock that conflicts with ALTER SEQUENCE.
 // The oldest comes first. Every open transaction that has called nextval holds such a lock.
 func (c *Conn) Blockers(ctx context.Context) (map[uint32][]Blocker, error) {
-	return c.holders(ctx, "l.relation IN (SELECT seqrelid FROM pg_sequence) AND l.mode NOT IN ('AccessShareLock', 'RowShareLock')")
+	return c.holders(ctx,
+		"l.relation IN (SELECT seqrelid FROM pg_sequence) AND l.mode NOT IN ('AccessShareLock', 'RowShareLock')")
 }
 
 // LockHolders returns the other transactions that hold any lock on one of the relations. A statement that needs an
@@ -83,10 +84,11 @@ LEFT JOIN pg_stat_activity a ON a.pid = l.pid
 LEFT JOIN prepared p ON l.pid IS NULL AND p.virtualtransaction = l.virtualtransaction
 WHERE l.locktype = 'relation' AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
 AND `+condition+` AND l.mode <> 'SIReadLock' AND l.pid IS DISTINCT FROM pg_backend_pid()
-ORDER BY age DESC, 2`, []any{&relation, &b.PID, &b.Transaction, &b.Role, &b.Application, &b.Prepared, &seconds}, func() {
-		b.Age = max(time.Duration(seconds*float64(time.Second)), 0)
-		blockers[relation] = append(blockers[relation], b)
-	})
+ORDER BY age DESC, 2`,
+		[]any{&relation, &b.PID, &b.Transaction, &b.Role, &b.Application, &b.Prepared, &seconds}, func() {
+			b.Age = max(time.Duration(seconds*float64(time.Second)), 0)
+			blockers[relation] = append(blockers[relation], b)
+		})
 
 	return blockers, err
 }

@@ -57,7 +57,8 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 	var oid uint32
 	var name, culprit string
 	var rejected bool
-	if err := tx.Each(ctx, "SELECT c.oid, c.relname, c.relkind <> 'r' OR "+untrusted+" FROM pg_class c WHERE c.oid = ANY ($1::text[]::regclass[]::oid[])",
+	if err := tx.Each(ctx, "SELECT c.oid, c.relname, c.relkind <> 'r' OR "+untrusted+
+		" FROM pg_class c WHERE c.oid = ANY ($1::text[]::regclass[]::oid[])",
 		[]any{&oid, &name, &rejected}, func() {
 			oids = append(oids, oid)
 			if rejected {
@@ -75,7 +76,8 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 		if culprit, err = userCode(ctx, tx, Write, oids); err != nil {
 			return err
 		} else if culprit != "" {
-			return fmt.Errorf("writing to %s could run %s. Remove the trigger or constraint that uses it", pgsql.Join(names, " or "), culprit)
+			return fmt.Errorf("writing to %s could run %s. Remove the trigger or constraint that uses it",
+				pgsql.Join(names, " or "), culprit)
 		}
 	}
 
@@ -84,7 +86,9 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 }
 
 // ReadOwnTables runs f in a READ ONLY transaction that can use the tables; see UseOwnTables.
-func (c *Conn) ReadOwnTables(ctx context.Context, lockTimeout time.Duration, schema string, tables []string, f func(Tx) error) error {
+func (c *Conn) ReadOwnTables(
+	ctx context.Context, lockTimeout time.Duration, schema string, tables []string, f func(Tx) error,
+) error {
 	return c.Transact(ctx, lockTimeout, func(tx Tx) error {
 		if err := tx.exec(ctx, "SET TRANSACTION READ ONLY"); err != nil {
 			return err

@@ -29,7 +29,8 @@ const (
 // isPrivileged returns an SQL condition that is true if the role is a superuser or can easily become one.
 func isPrivileged(role pgsql.Text) pgsql.Text {
 	return `EXISTS (SELECT FROM pg_catalog.pg_roles su WHERE (su.rolsuper OR su.rolname OPERATOR(pg_catalog.=) ANY
-  ('{pg_execute_server_program,pg_read_server_files,pg_write_server_files}')) AND pg_catalog.pg_has_role(` + role + `, su.oid, 'MEMBER'))`
+  ('{pg_execute_server_program,pg_read_server_files,pg_write_server_files}')) AND pg_catalog.pg_has_role(` + role +
+		`, su.oid, 'MEMBER'))`
 }
 
 // IsSuperuserSQL returns an SQL condition that is true in the sessions that must not run other roles' code. It tests
@@ -117,7 +118,8 @@ SELECT t.n, t.rel, CASE WHEN t.access >= %[2]d THEN %[5]s ELSE '' END, replace(a
     SELECT concat(':proc ', tgfoid, ' ', tgqual) FROM pg_trigger WHERE tgrelid = t.rel AND NOT tgisinternal AND tgenabled <> 'D'
     UNION ALL SELECT concat(':relation ', t.rel, ' ', ev_qual, ev_action) FROM pg_rewrite WHERE ev_class = t.rel) AS fired WHERE t.access = %[4]d
   ), ' '), ':funcid', CASE WHEN %[6]s THEN ':proc' ELSE ':funcid' END)
-FROM tables t JOIN pg_class c ON c.oid = t.rel`, Open, readAlone, read, Write, stampSQL("t.rel"), isPrivileged("c.relowner"))
+FROM tables t JOIN pg_class c ON c.oid = t.rel`,
+	Open, readAlone, read, Write, stampSQL("t.rel"), isPrivileged("c.relowner"))
 
 // examine sets the results of the subjects. For ignoreChecks, see Conn.IgnoreChecks.
 func examine(ctx context.Context, q querier, subjects []*subject, ignoreChecks bool) error {

@@ -61,7 +61,13 @@ type namedRelation struct {
 func (t *task) query() pgclient.Query {
 	q := pgclient.Query{SQL: t.sql(), Opens: t.opens}
 	if n := t.named; n != nil {
-		q.Reads = &pgclient.Relation{OID: n.oid, Schema: *n.schema, Name: *n.name, Columns: t.columns, WithChildren: t.withChildren}
+		q.Reads = &pgclient.Relation{
+			OID:          n.oid,
+			Schema:       *n.schema,
+			Name:         *n.name,
+			Columns:      t.columns,
+			WithChildren: t.withChildren,
+		}
 	}
 	return q
 }
@@ -217,7 +223,10 @@ func tasksToRetry(ctx context.Context, c *pgclient.Conn, tasks []*task) (retry [
 			*n.name = name[1]
 			renamed[n.oid] = true
 		}
-		if renamed[n.oid] || t.err == errRenamed || t.err == pgclient.ErrChanged || pgclient.HasCode(t.err, "42P01", "3F000") { // undefined_table, invalid_schema_name
+
+		// undefined_table, invalid_schema_name
+		if renamed[n.oid] || t.err == errRenamed || t.err == pgclient.ErrChanged ||
+			pgclient.HasCode(t.err, "42P01", "3F000") {
 			t.err = errRenamed
 			retry = append(retry, t)
 		}
@@ -251,7 +260,9 @@ func lockedRelations(ctx context.Context, c *pgclient.Conn) map[uint32]bool {
 	_ = c.Each(ctx, `
 SELECT coalesce(i.indrelid, l.relation) FROM pg_locks l LEFT JOIN pg_index i ON i.indexrelid = l.relation
 WHERE l.mode = 'AccessExclusiveLock' AND l.locktype = 'relation'
-AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`, []any{&oid}, func() { locked[oid] = true })
+AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`, []any{&oid}, func() {
+		locked[oid] = true
+	})
 
 	return locked
 }

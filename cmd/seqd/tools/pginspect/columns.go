@@ -240,13 +240,18 @@ FROM uses u JOIN pg_class c ON c.oid = u.tab JOIN pg_namespace n ON n.oid = c.re
 JOIN pg_attribute a ON a.attrelid = u.tab AND a.attnum = u.col JOIN pg_type t ON t.oid = a.atttypid
 LEFT JOIN pg_attrdef d ON d.adrelid = u.tab AND d.adnum = u.col
 ORDER BY n.nspname, c.relname, a.attnum, u.how`,
-		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &u.column.Always, &own, &u.filled, &u.column.Default},
+		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier,
+			&u.text, &u.column.Always, &own, &u.filled, &u.column.Default},
 		func() {
 			found := u
 			found.sequence = r.sequences[sequence]
 			if found.sequence == nil || r.relations[table] == nil {
 				if found.sequence != nil && own && u.how != "a" {
-					r.viewColumns = append(r.viewColumns, viewColumn{sequence: found.sequence, view: table, column: pgsql.Identifier(u.column.Name).String()})
+					r.viewColumns = append(r.viewColumns, viewColumn{
+						sequence: found.sequence,
+						view:     table,
+						column:   pgsql.Identifier(u.column.Name).String(),
+					})
 				}
 				return // a view, a temporary table, or an object that was created a moment ago
 			}

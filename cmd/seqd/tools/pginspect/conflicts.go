@@ -100,7 +100,8 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 		}
 
 		for _, column := range s.Columns {
-			if !column.HoldsValues() || (!column.Formula.Plain() && !column.Table.Unique(column.Number) && !db.SearchNonUnique) {
+			if !column.HoldsValues() ||
+				(!column.Formula.Plain() && !column.Table.Unique(column.Number) && !db.SearchNonUnique) {
 				continue // A non-unique column can contain values that look like results of its default but are not.
 			}
 			c := &check{Conflict: Conflict{Sequence: s, Column: column}}

@@ -72,7 +72,9 @@ func newConstraint(c *Column, name string, stored ...interval) Constraint {
 
 // ReadConstraints returns the constraints on the trusted columns that the sequences fill with numbers. A column whose
 // constraint cannot be read is recorded in db.Unread.
-func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, sequences []*Sequence) (map[*Column][]Constraint, error) {
+func (db *Database) ReadConstraints(
+	ctx context.Context, conn *pgclient.Conn, sequences []*Sequence,
+) (map[*Column][]Constraint, error) {
 	var all []*Column
 	columns := map[columnKey][]*Column{} // A column is listed under its table and under each of its partitions.
 	for _, s := range sequences {
@@ -112,13 +114,15 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 
 		for _, c := range columns[k.column] {
 			if c.Table.OID == k.column.table {
-				found[c] = append(found[c], newConstraint(c, "CHECK constraint "+pgsql.Identifier(k.name).String(), allowed))
+				found[c] = append(found[c],
+					newConstraint(c, "CHECK constraint "+pgsql.Identifier(k.name).String(), allowed))
 			}
 		}
 	}
 
 	for _, c := range all {
-		k := newConstraint(c, "the partition bounds or a partition's CHECK constraint", partitions.union(c.Table.relation, c.Name)...)
+		k := newConstraint(c, "the partition bounds or a partition's CHECK constraint",
+			partitions.union(c.Table.relation, c.Name)...)
 		k.Partitions = true
 		found[c] = append(found[c], k)
 	}
@@ -127,7 +131,9 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 }
 
 // readDomainChecks adds the CHECK constraints of the columns' domains to found.
-func readDomainChecks(ctx context.Context, conn *pgclient.Conn, columns []*Column, found map[*Column][]Constraint) error {
+func readDomainChecks(
+	ctx context.Context, conn *pgclient.Conn, columns []*Column, found map[*Column][]Constraint,
+) error {
 	users := map[uint32][]*Column{}
 	for _, c := range columns {
 		for _, oid := range c.domains {
@@ -146,7 +152,8 @@ SELECT contypid, conname, pg_get_expr(conbin, 0) FROM pg_constraint WHERE contyp
 		slices.Collect(maps.Keys(users))), []any{&oid, &name, &expression}, func() {
 		allowed := checkRange(expression, "value")
 		for _, c := range users[oid] {
-			found[c] = append(found[c], newConstraint(c, "the domain's CHECK constraint "+pgsql.Identifier(name).String(), allowed))
+			found[c] = append(found[c],
+				newConstraint(c, "the domain's CHECK constraint "+pgsql.Identifier(name).String(), allowed))
 		}
 	})
 }
@@ -185,7 +192,9 @@ type checkConstraint struct {
 }
 
 // readChecks reads the CHECK constraints of the columns. It skips the copies that their partitions inherit.
-func readChecks(ctx context.Context, conn *pgclient.Conn, columns map[columnKey][]*Column) (all []*checkConstraint, err error) {
+func readChecks(
+	ctx context.Context, conn *pgclient.Conn, columns map[columnKey][]*Column,
+) (all []*checkConstraint, err error) {
 	var tasks []*task
 	var oid uint32
 	var name string
@@ -203,7 +212,12 @@ WHERE k.contype = 'c' ORDER BY k.oid, a.attnum`,
 			k := &checkConstraint{column: key, name: name}
 			table := []uint32{key.table}
 			sql := pgsql.Format("SELECT coalesce((SELECT pg_get_expr(conbin, conrelid) FROM pg_constraint WHERE oid = %d::oid), '')", oid)
-			k.task = task{into: []any{&k.expression}, opens: table, relations: table, sql: func() pgsql.Text { return sql }}
+			k.task = task{
+				into:      []any{&k.expression},
+				opens:     table,
+				relations: table,
+				sql:       func() pgsql.Text { return sql },
+			}
 			all = append(all, k)
 			tasks = append(tasks, &k.task)
 		}); err != nil {
@@ -241,7 +255,8 @@ func (i interval) where(condition parser.Expr, name string) interval {
 
 	op, column, constant := e.Op[0], e.Left, partOf(e.Right)
 	if constant == nil {
-		op, column, constant = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], e.Right, partOf(e.Left)
+		op, column, constant = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op],
+			e.Right, partOf(e.Left)
 	}
 
 	cast, ok := column.(*parser.TypeCast)

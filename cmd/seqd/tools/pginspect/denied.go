@@ -73,8 +73,14 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 	reported := map[[2]string]bool{}
 	columns := []any{&u.sequence, &u.table, &schema, &relation, &role, &public, &closed, &members}
 
-	err = conn.Each(ctx, pgsql.Format(deniedQuery, seqs, tabs, rels, "{"+strings.Join(byName, ",")+"}"), columns, func() {
-		d := Denied{Role: pgsql.Identifier(role), Into: pgsql.Name(schema, relation).String(), Sequence: sequences[u.sequence], Column: feeds[u]}
+	err = conn.Each(ctx, pgsql.Format(deniedQuery, seqs, tabs, rels,
+		"{"+strings.Join(byName, ",")+"}"), columns, func() {
+		d := Denied{
+			Role:     pgsql.Identifier(role),
+			Into:     pgsql.Name(schema, relation).String(),
+			Sequence: sequences[u.sequence],
+			Column:   feeds[u],
+		}
 		if public {
 			d.Role = "PUBLIC"
 		}

@@ -226,7 +226,10 @@ func joined(left, right *part) *part {
 		return right
 	}
 
-	return &part{sql: concatSQL(left.asText(), right.asText()), Formula: Formula{Length: bothLengths(left.Length, right.Length)}}
+	return &part{
+		sql:     concatSQL(left.asText(), right.asText()),
+		Formula: Formula{Length: bothLengths(left.Length, right.Length)},
+	}
 }
 
 // asText returns an SQL expression for p as text. p must not contain nextval.
@@ -411,7 +414,8 @@ func (f *Formula) valueRange(lowest, highest int64) (first, last int64) {
 	}
 
 	quotient := func(n int64, up bool) int64 {
-		q, rest := new(big.Int).DivMod(new(big.Int).Sub(big.NewInt(n), big.NewInt(f.Add)), big.NewInt(f.Factor), new(big.Int))
+		q, rest := new(big.Int).DivMod(new(big.Int).Sub(big.NewInt(n), big.NewInt(f.Add)),
+			big.NewInt(f.Factor), new(big.Int))
 		if up && rest.Sign() > 0 {
 			q.Add(q, big.NewInt(1))
 		}

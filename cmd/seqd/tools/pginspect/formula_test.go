@@ -35,9 +35,12 @@ func TestFormula(t *testing.T) {
 		"('INV-'::text || " + next + ")":     {Factor: 1, Text: true, Prefix: "'INV-'", Length: 4},
 		"concat('it''s ', " + next + ")":     {Factor: 1, Text: true, Prefix: "'it''s '", Length: 5},
 		"format('A%sB'::text, " + next + ")": {Factor: 1, Text: true, Prefix: "'A'", Suffix: "'B'", Length: 2},
-		"('I'::text || lpad((" + next + ")::text, 6, '0'::text))":       {Factor: 1, Text: true, Prefix: "'I'", Length: 1, PadWidth: 6, MaxDigits: 6},
-		`to_char(` + next + `, '"C"FM0999'::text)`:                      {Factor: 1, Text: true, Prefix: "'C'", Length: 1, PadWidth: 4, MaxDigits: 4},
-		"((to_char(now(), 'YYYY'::text) || '-'::text) || " + next + ")": {Factor: 1, Text: true, Prefix: "((pg_catalog.to_char(pg_catalog.now(), 'YYYY'))::text || '-')::text", Length: -1},
+		"('I'::text || lpad((" + next + ")::text, 6, '0'::text))": {Factor: 1, Text: true,
+			Prefix: "'I'", Length: 1, PadWidth: 6, MaxDigits: 6},
+		`to_char(` + next + `, '"C"FM0999'::text)`: {Factor: 1, Text: true,
+			Prefix: "'C'", Length: 1, PadWidth: 4, MaxDigits: 4},
+		"((to_char(now(), 'YYYY'::text) || '-'::text) || " + next + ")": {Factor: 1, Text: true,
+			Prefix: "((pg_catalog.to_char(pg_catalog.now(), 'YYYY'))::text || '-')::text", Length: -1},
 		// These are unsupported. In particular, user-defined functions, operators and types must never be executed.
 		"(0 - " + next + ")":                   nil,
 		"(" + next + " + " + next + ")":        nil,
@@ -61,7 +64,8 @@ func TestFormula(t *testing.T) {
 	f := Formula{Factor: 10, Add: 3}
 	first, last := f.valueRange(0, 100)
 	if first != 0 || last != 9 || f.apply(9) != 93 || f.invert(93) != 9 || f.apply(1<<62) != 1<<63-1 {
-		t.Errorf("valueRange = %d to %d, apply(9) = %d, invert(93) = %d, apply(1<<62) = %d; want 0 to 9, 93, 9, MaxInt64", first, last, f.apply(9), f.invert(93), f.apply(1<<62))
+		t.Errorf("valueRange = %d to %d, apply(9) = %d, invert(93) = %d, apply(1<<62) = %d; want 0 to 9, 93, 9, MaxInt64",
+			first, last, f.apply(9), f.invert(93), f.apply(1<<62))
 	}
 
 	sql := (&Formula{Text: true, Prefix: "'a'", Suffix: "'b'"}).numberSQL(`"c"`)

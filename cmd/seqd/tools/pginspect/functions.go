@@ -57,10 +57,12 @@ const (
 var (
 	quotedOrComment = regexp.MustCompile(`(?s)` + literalPattern + `|"[^"]*"|--[^\n]*|/\*.*?\*/`)
 	anyCall         = regexp.MustCompile(literalPattern + `|` + namePattern + `\s*\(`)
-	innermostCall   = regexp.MustCompile(literalPattern + `|` + namePattern + `\s*\((?:` + literalPattern + `|[^()'])*\)`)
+	innermostCall   = regexp.MustCompile(literalPattern + `|` + namePattern +
+		`\s*\((?:` + literalPattern + `|[^()'])*\)`)
 
 	// onlyQuery matches a body that consists of one SELECT.
-	onlyQuery       = regexp.MustCompile(`(?is)^\s*(?:begin\s+atomic\s+)?select\b([^;]+?)(?:\s+as\s+\w+)?\s*(?:;\s*(?:end\s*)?)?$`)
+	onlyQuery = regexp.MustCompile(
+		`(?is)^\s*(?:begin\s+atomic\s+)?select\b([^;]+?)(?:\s+as\s+\w+)?\s*(?:;\s*(?:end\s*)?)?$`)
 	returnStatement = regexp.MustCompile(`(?i)\breturn\b([^;]*)`)
 	variableName    = regexp.MustCompile(`^\w{1,63}$`)
 )
@@ -78,7 +80,9 @@ func (all functions) named(text string) []*function {
 	if err != nil || len(name) == 0 || (len(name) == 1 && name[0] == "nextval") {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(all[name[len(name)-1]]), func(f *function) bool { return len(name) > 1 && f.schema != name[0] })
+	return slices.DeleteFunc(slices.Clone(all[name[len(name)-1]]), func(f *function) bool {
+		return len(name) > 1 && f.schema != name[0]
+	})
 }
 
 // expression returns the expression that computes the result of f, or "" if there can be several.
@@ -208,7 +212,10 @@ func (r *reader) readBodies(ctx context.Context, called []*function) (bodies []s
 
 	for i, f := range read {
 		if err := tasks[i].err; err != nil {
-			r.db.Unread = append(r.db.Unread, Unread{"function " + pgsql.Name(f.schema, f.name).String(), explain("a table that it uses", err)})
+			r.db.Unread = append(r.db.Unread, Unread{
+				"function " + pgsql.Name(f.schema, f.name).String(),
+				explain("a table that it uses", err),
+			})
 		}
 
 		f.body = quotedOrComment.ReplaceAllStringFunc(f.body, func(token string) string {

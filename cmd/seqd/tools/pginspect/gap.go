@@ -113,7 +113,8 @@ func (w *walk) startAt(first int64, q gapSearch) *task {
 	}
 
 	w.task = w.part.task(c, c.Formula.Factor > 1, func(from, column pgsql.Text) pgsql.Text {
-		values := pgsql.Format("SELECT %s AS v FROM %s WHERE %[1]s %[3]s %d AND %[1]s %[5]s %d", column, from, further, begin, within, end)
+		values := pgsql.Format("SELECT %s AS v FROM %s WHERE %[1]s %[3]s %d AND %[1]s %[5]s %d",
+			column, from, further, begin, within, end)
 		if c.Formula.Factor > 1 || c.Type == Numeric {
 			values += pgsql.Format(" AND (%s::numeric - (%d)) %% %d = 0", column, begin, c.Formula.Factor)
 		}

@@ -23,7 +23,9 @@ type Layout struct {
 // ReadLayout is a cheaper version of Read. It reads only catalogs, and so waits for no lock.
 func ReadLayout(ctx context.Context, conn *pgclient.Conn) (*Layout, error) {
 	r := newReader(conn)
-	for _, read := range []func(context.Context) error{r.readSequences, r.readRelations, r.readDomains, r.readColumns, r.readReferences} {
+	for _, read := range []func(context.Context) error{
+		r.readSequences, r.readRelations, r.readDomains, r.readColumns, r.readReferences,
+	} {
 		if err := read(ctx); err != nil {
 			return nil, err
 		}
@@ -116,7 +118,10 @@ func (g Generator) ReadReach(ctx context.Context, conn *pgclient.Conn) (r Reach,
 	}
 
 	var last int64
-	query := pgclient.Query{SQL: "SELECT last_value, is_called FROM " + s.SQL(), Reads: &pgclient.Relation{OID: s.OID, Schema: s.Schema, Name: s.Name}}
+	query := pgclient.Query{
+		SQL:   "SELECT last_value, is_called FROM " + s.SQL(),
+		Reads: &pgclient.Relation{OID: s.OID, Schema: s.Schema, Name: s.Name},
+	}
 	err = conn.Batch(ctx, generatorLockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
 		return row.Scan(&last, &used)
 	})
@@ -156,7 +161,9 @@ func (l *Layout) Relatives(t *Table) []*Table {
 		}
 	}
 
-	slices.SortFunc(all, func(a, b *relation) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.oid, b.oid)) })
+	slices.SortFunc(all, func(a, b *relation) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.oid, b.oid))
+	})
 
 	var tables []*Table
 	for _, r := range all {

@@ -61,7 +61,8 @@ func ReadFields(ctx context.Context, conn *pgclient.Conn, tables []uint32) (map[
 	return fields, conn.Each(ctx, pgsql.Format(`
 SELECT attrelid, attname, atttypid, atttypmod FROM pg_attribute
 WHERE attrelid IN (SELECT unnest(%s)) AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
-AND atttypid::int8 IN (16, 21, 23, 20, 1700, 25, 1042, 1043, 2950, 3802, 1114, 1184) ORDER BY attrelid, attnum`, tables),
+AND atttypid::int8 IN (16, 21, 23, 20, 1700, 25, 1042, 1043, 2950, 3802, 1114, 1184) ORDER BY attrelid, attnum`,
+		tables),
 		[]any{&table, &f.Name, &f.kind, &modifier}, func() {
 			f.scale = 0
 			switch {
@@ -119,7 +120,9 @@ type Record struct {
 }
 
 // ReadNewest runs the searches. See ReadValuesAhead for the argument unindexed and for tables that cannot be read.
-func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searches []*NewestSearch, unindexed int64) error {
+func (db *Database) ReadNewest(
+	ctx context.Context, conn *pgclient.Conn, searches []*NewestSearch, unindexed int64,
+) error {
 	type read struct {
 		task
 		search  *NewestSearch

@@ -10,10 +10,12 @@ func TestNoteSurvivesInAComment(t *testing.T) {
 	s := &Sequence{Schema: "public", Name: "s"}
 	note := &Note{Block: Block{First: 1, Last: 9}, Key: `public."seqd feed: {"`, Previous: &Block{First: -5, Last: 0}}
 	_, literal, _ := strings.Cut(CommentSQL(s, "order numbers", note).String(), " IS E'")
-	comment := strings.NewReplacer(`\\`, `\`, `\u000a`, "\n", `\n`, "\n", `\x0a`, "\n").Replace(strings.TrimSuffix(literal, "'"))
+	comment := strings.NewReplacer(`\\`, `\`, `\u000a`, "\n", `\n`, "\n", `\x0a`, "\n").
+		Replace(strings.TrimSuffix(literal, "'"))
 
 	text, got, err := SplitComment(comment + " (appended later)")
-	if err != nil || text != "order numbers (appended later)" || got.Key != note.Key || got.Block != note.Block || *got.Previous != *note.Previous {
+	if err != nil || text != "order numbers (appended later)" || got.Key != note.Key ||
+		got.Block != note.Block || *got.Previous != *note.Previous {
 		t.Errorf("%q has the text %q and the note %+v: %v", comment, text, got, err)
 	}
 }
@@ -35,7 +37,13 @@ func TestUnfed(t *testing.T) {
 		{"narrowed", Integer, "bigint", math.MaxInt64, 900, math.MaxInt32},
 		{"limit raised while fed", Integer, "integer", 5000, 7000, 7000},
 	} {
-		s := &Sequence{Type: c.now, Increment: 1, Min: 100, Max: c.blockMax, Note: &Note{Start: 1, Min: 1, Max: c.noteMax, Type: c.noteType}}
+		s := &Sequence{
+			Type:      c.now,
+			Increment: 1,
+			Min:       100,
+			Max:       c.blockMax,
+			Note:      &Note{Start: 1, Min: 1, Max: c.noteMax, Type: c.noteType},
+		}
 		if u := s.Unfed(); u.Min != 1 || u.Start != 1 || u.Max != c.want {
 			t.Errorf("%s: START %d MINVALUE %d MAXVALUE %d, want MAXVALUE %d", c.name, u.Start, u.Min, u.Max, c.want)
 		}

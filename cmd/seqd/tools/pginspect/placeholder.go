@@ -39,7 +39,9 @@ func placeholdersAround(value int64) (interval, bool) {
 
 // cutPlaceholders shortens a span, whose furthest value has been found, so that it ends before the placeholders. It
 // returns the first of them as Rows.Far, or the zero Rows if there is none.
-func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, all *span, maxGap uint64, unindexed int64) (r Rows, err error) {
+func (db *Database) cutPlaceholders(
+	ctx context.Context, conn *pgclient.Conn, all *span, maxGap uint64, unindexed int64,
+) (r Rows, err error) {
 	s := all.sequence
 	for all.found != nil && sequence.Distance(all.from, all.found.Value) > maxGap {
 		around, ok := placeholdersAround(all.found.Value)

@@ -79,7 +79,9 @@ func (r *reader) readAllPositions(ctx context.Context) error {
 }
 
 // readPositions is like ReadPositions, but it returns the dropped sequences instead of recording them in db.Unread.
-func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequences []*Sequence) (dropped map[*Sequence]bool, err error) {
+func (db *Database) readPositions(
+	ctx context.Context, conn *pgclient.Conn, sequences []*Sequence,
+) (dropped map[*Sequence]bool, err error) {
 	type position struct {
 		last, logged int64
 		called       bool
@@ -105,7 +107,10 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 	for i, s := range sequences {
 		switch err := tasks[i].err; {
 		case s.commentErr != nil: // without the comment, it is unknown whether seqd feed has set the bounds
-			db.Unread = append(db.Unread, Unread{s.String(), "cannot read the sequence's comment: " + pgclient.Reason(s.commentErr)})
+			db.Unread = append(db.Unread, Unread{
+				s.String(),
+				"cannot read the sequence's comment: " + pgclient.Reason(s.commentErr),
+			})
 		case err == nil:
 			s.Last = positions[i].last
 			s.Called = positions[i].called

@@ -54,7 +54,9 @@ func (r *Role) SetupSQL() (sql []pgsql.Text) {
 // including their partitions, and the counters per key.
 func (r *Role) GrantsToRead(ctx context.Context, conn *pgclient.Conn) (sql []pgsql.Text, err error) {
 	in := newReader(conn)
-	for _, read := range []func(context.Context) error{in.readSequences, in.readRelations, in.readDomains, in.readColumns} {
+	for _, read := range []func(context.Context) error{
+		in.readSequences, in.readRelations, in.readDomains, in.readColumns,
+	} {
 		if err := read(ctx); err != nil {
 			return nil, err
 		}
@@ -134,7 +136,8 @@ func (r *Role) GrantsToAlter(ctx context.Context, conn *pgclient.Conn) (sql []pg
 				power = fmt.Sprintf("is a member of %s, which %s", pgsql.Identifier(powerful), power)
 			}
 			notes = append(notes,
-				fmt.Sprintf("Not granted: role %s owns %d of this database's sequences, but it %s.", owner, sequences, power),
+				fmt.Sprintf("Not granted: role %s owns %d of this database's sequences, but it %s.",
+					owner, sequences, power),
 				"Only the owner can alter a sequence. Transfer the tables to an ordinary role (ALTER TABLE … OWNER TO …), then run this command again.",
 				fmt.Sprintf("Alternatively, if you trust %s as you would a superuser, run: %s", r.Name, grant))
 		}

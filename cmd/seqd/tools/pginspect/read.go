@@ -49,7 +49,8 @@ func newReader(conn *pgclient.Conn) *reader {
 func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	r := newReader(conn)
 	var product string
-	err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery(), version()").
+	err := conn.QueryRow(ctx,
+		"SELECT current_database(), current_setting('server_version'), pg_is_in_recovery(), version()").
 		Scan(&r.db.Name, &r.db.Version, &r.db.Standby, &product)
 	if err != nil {
 		return nil, err
@@ -63,7 +64,8 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 		return nil, fmt.Errorf("cannot read the labels of the sequences: %w", err)
 	}
 
-	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns, r.readViewColumns, r.readTrust, r.readReferences, r.readIndexes, r.readSizes} {
+	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns,
+		r.readViewColumns, r.readTrust, r.readReferences, r.readIndexes, r.readSizes} {
 		if err := read(ctx); err != nil { // These are required: a sequence cannot be checked without its columns.
 			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
 		}
@@ -144,7 +146,8 @@ const ValuesSQL = `CASE WHEN label LIKE '%values=time%' THEN 'time' WHEN label L
 func (r *reader) readValueKinds(ctx context.Context) error {
 	var oid uint32
 	var values string
-	err := r.conn.Each(ctx, "SELECT objoid, "+ValuesSQL+" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values}, func() {
+	err := r.conn.Each(ctx, "SELECT objoid, "+ValuesSQL+
+		" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values}, func() {
 		if s := r.sequences[oid]; s != nil {
 			s.Values = values
 		}

@@ -67,7 +67,8 @@ SELECT c.oid, n.nspname, c.relname, c.relkind = 'r', c.relkind = 'f', c.relispar
   coalesce(has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), false),
   greatest(c.relpages, 0)::int8 * current_setting('block_size')::int8
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'f') AND c.relpersistence <> 't'`,
-		[]any{&row.oid, &row.schema, &row.name, &row.stored, &row.foreign, &row.partition, &row.unlogged, &row.readable, &row.bytes}, func() {
+		[]any{&row.oid, &row.schema, &row.name, &row.stored, &row.foreign, &row.partition,
+			&row.unlogged, &row.readable, &row.bytes}, func() {
 			found := row
 			r.relations[row.oid] = &found
 		}); err != nil {
@@ -98,7 +99,8 @@ SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, '')
   i.indpred IS NOT NULL, m.amname = 'btree', coalesce(i.indexprs::text, '')
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
 LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
-		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Exclusion, &i.Partial, &i.Ordered, &expressions}, func() {
+		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Exclusion, &i.Partial, &i.Ordered, &expressions},
+		func() {
 			rel := r.relations[table]
 			if rel == nil {
 				return
@@ -131,7 +133,9 @@ func (r *reader) readSizes(ctx context.Context) error {
 			if rel.stored && sizes[rel] == nil {
 				sizes[rel] = new(int64)
 				tasks = append(tasks, &task{
-					sql:       func() pgsql.Text { return pgsql.Format("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid) },
+					sql: func() pgsql.Text {
+						return pgsql.Format("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid)
+					},
 					into:      []any{sizes[rel]},
 					relations: []uint32{rel.oid},
 				})

@@ -81,16 +81,26 @@ func (r Rows) HasAside() bool { return r.Far != nil || r.Untrusted != nil }
 // SetAside describes the values that do not count.
 func (r Rows) SetAside() (all []Aside) {
 	if far := r.Far; far != nil && r.Gap == 0 {
-		all = append(all, Aside{far.Column, fmt.Sprintf("contains %d, which the sequence must not reach when it has used up the negative values. "+
-			"Widen the column and advance the sequence before then", far.Value)})
+		all = append(all, Aside{
+			far.Column,
+			fmt.Sprintf("contains %d, which the sequence must not reach when it has used up the negative values. "+
+				"Widen the column and advance the sequence before then", far.Value),
+		})
 	} else if far != nil {
-		all = append(all, Aside{far.Column, fmt.Sprintf("contains %d after a large gap, so the sequence is not advanced past it. "+
-			"It may be a placeholder or another server's ID; the sequence must not reach it", far.Value)})
+		all = append(all, Aside{
+			far.Column,
+			fmt.Sprintf("contains %d after a large gap, so the sequence is not advanced past it. "+
+				"It may be a placeholder or another server's ID; the sequence must not reach it", far.Value),
+		})
 	}
 
 	if u := r.Untrusted; u != nil {
-		all = append(all, Aside{u.Column, fmt.Sprintf("contains %d, but the sequence is not advanced past it, because the table's owner %s has no privilege on the sequence. "+
-			"If the table is in use, grant that role USAGE on the sequence; otherwise drop the column's default", u.Value, u.Column.Table.Owner)})
+		all = append(all, Aside{
+			u.Column,
+			fmt.Sprintf("contains %d, but the sequence is not advanced past it, because the table's owner %s has no privilege on the sequence. "+
+				"If the table is in use, grant that role USAGE on the sequence; otherwise drop the column's default",
+				u.Value, u.Column.Table.Owner),
+		})
 	}
 
 	return all
@@ -101,7 +111,9 @@ func (r Rows) SetAside() (all []Aside) {
 //
 // In a database that is in use, a row may have been inserted after its sequence was read. Read the position again
 // before concluding that the sequence is behind.
-func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches []RowSearch, unindexed int64) ([]Rows, error) {
+func (db *Database) ReadRows(
+	ctx context.Context, conn *pgclient.Conn, searches []RowSearch, unindexed int64,
+) ([]Rows, error) {
 	results := make([]Rows, len(searches))
 	spans := make([]*span, len(searches))
 	for i, q := range searches {
@@ -166,12 +178,16 @@ func (q RowSearch) belowZero() bool { return q.From < 0 && q.To >= 0 && q.Sequen
 
 // span returns the range of q in either the trusted or the untrusted columns.
 func (q RowSearch) span(untrusted bool) *span {
-	columns := slices.DeleteFunc(slices.Clone(q.Sequence.Columns), func(c *Column) bool { return c.Untrusted != untrusted })
+	columns := slices.DeleteFunc(slices.Clone(q.Sequence.Columns), func(c *Column) bool {
+		return c.Untrusted != untrusted
+	})
 	return &span{sequence: q.Sequence, columns: columns, from: q.From, to: q.To}
 }
 
 // splitAtGap divides the values of a span, whose furthest value has been found, at the first large gap.
-func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSearch, all *span, unindexed int64) (Rows, error) {
+func (db *Database) splitAtGap(
+	ctx context.Context, conn *pgclient.Conn, q RowSearch, all *span, unindexed int64,
+) (Rows, error) {
 	if all.found == nil {
 		return Rows{}, nil
 	}
@@ -215,11 +231,18 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	}
 
 	var seqd bool
-	if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_settings WHERE name = 'seqd.max_staleness')").Scan(&seqd); err != nil {
+	if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_settings WHERE name = 'seqd.max_staleness')").
+		Scan(&seqd); err != nil {
 		return Rows{}, err
 	}
 
-	gap, err := db.readGap(ctx, conn, gapSearch{Sequence: all.dense(), From: start, MaxGap: maxGap, Unindexed: unindexed, Scan: seqd})
+	gap, err := db.readGap(ctx, conn, gapSearch{
+		Sequence:  all.dense(),
+		From:      start,
+		MaxGap:    maxGap,
+		Unindexed: unindexed,
+		Scan:      seqd,
+	})
 	if err != nil {
 		return Rows{}, err
 	}
@@ -269,7 +292,9 @@ func (p *span) dense() *Sequence {
 }
 
 // searchSpans finds the first value of each span, or the last one if "last" is set.
-func (db *Database) searchSpans(ctx context.Context, conn *pgclient.Conn, spans []*span, unindexed int64, last bool) error {
+func (db *Database) searchSpans(
+	ctx context.Context, conn *pgclient.Conn, spans []*span, unindexed int64, last bool,
+) error {
 	view := Database{SearchNonUnique: db.SearchNonUnique}
 	spanOf := map[*Sequence]*span{}
 	for _, p := range spans {

@@ -33,14 +33,19 @@ func (a Aside) String() string { return pgsql.Printable(a.Column.String() + " " 
 // SetAside describes the copies and the retired columns of s.
 func (s *Sequence) SetAside() (all []Aside) {
 	for _, c := range s.Copies {
-		all = append(all, Aside{c, fmt.Sprintf("is treated as a copy and was not checked, because its owner %s has no privilege on %s. "+
-			"If the table is in use, grant that role USAGE on the sequence; otherwise drop the column's default", c.Table.Owner, s)})
+		all = append(all, Aside{
+			c,
+			fmt.Sprintf("is treated as a copy and was not checked, because its owner %s has no privilege on %s. "+
+				"If the table is in use, grant that role USAGE on the sequence; otherwise drop the column's default",
+				c.Table.Owner, s),
+		})
 	}
 
 	for _, c := range s.Columns {
 		if c.Retired {
-			all = append(all, Aside{c, fmt.Sprintf("cannot store values of %s beyond %d, but seems to be unused, so it does not limit the sequence. "+
-				"If the table is in use, widen the column; otherwise drop its default", s, s.Unfed().Limit(c))})
+			all = append(all, Aside{c, fmt.Sprintf(
+				"cannot store values of %s beyond %d, but seems to be unused, so it does not limit the sequence. "+
+					"If the table is in use, widen the column; otherwise drop its default", s, s.Unfed().Limit(c))})
 		}
 	}
 
@@ -149,7 +154,9 @@ SELECT coalesce(has_sequence_privilege(%[3]d::oid, %[1]d::oid, 'USAGE, UPDATE') 
 		a.column.Untrusted = !a.trusted
 	}
 
-	return r.findCopies(ctx, slices.DeleteFunc(all, func(a *access) bool { return a.trusted || a.usable || a.column.definer }))
+	return r.findCopies(ctx, slices.DeleteFunc(all, func(a *access) bool {
+		return a.trusted || a.usable || a.column.definer
+	}))
 }
 
 // findCopies examines the untrusted columns that only a superuser can fill from their sequence. If the sequence also
@@ -174,7 +181,8 @@ func (r *reader) findCopies(ctx context.Context, unusable []*access) error {
 		if err := r.conn.QueryRow(ctx, pgsql.Format(`
 SELECT EXISTS (SELECT FROM unnest(%s) AS original (oid) WHERE NOT EXISTS (
   SELECT attname FROM pg_attribute WHERE attrelid = original.oid AND attnum > 0 AND NOT attisdropped
-  EXCEPT SELECT attname FROM pg_attribute WHERE attrelid = %d::oid))`, originals, c.Table.OID)).Scan(&copied); err != nil {
+  EXCEPT SELECT attname FROM pg_attribute WHERE attrelid = %d::oid))`, originals, c.Table.OID)).
+			Scan(&copied); err != nil {
 			return err
 		}
 
@@ -195,7 +203,9 @@ SELECT EXISTS (SELECT FROM unnest(%s) AS original (oid) WHERE NOT EXISTS (
 //   - A wider column owns the sequence, or holds a later value.
 //
 // A column that cannot be read stays in use. See ReadValuesAhead for the argument unindexed.
-func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequences []*Sequence, unindexed int64) error {
+func (db *Database) ReadRetired(
+	ctx context.Context, conn *pgclient.Conn, sequences []*Sequence, unindexed int64,
+) error {
 	latest := map[*Sequence][]*span{}
 	var spans []*span
 	for _, fed := range sequences {
@@ -223,7 +233,8 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 		ceiling := s.Ceiling()
 		for _, p := range columns {
 			c := p.columns[0]
-			idle := p.complete && c.WhyNotSearchable() == "" && (p.found == nil || sequence.Distance(p.found.Value, s.Last) > s.MaxGap(DefaultMaxGap))
+			idle := p.complete && c.WhyNotSearchable() == "" &&
+				(p.found == nil || sequence.Distance(p.found.Value, s.Last) > s.MaxGap(DefaultMaxGap))
 			c.Retired = c.Retired || (idle && s.outgrows(c, ceiling) && slices.ContainsFunc(columns, p.replacedBy))
 		}
 	}

@@ -51,7 +51,8 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 			why = "the column embeds its numbers in text (such as INV-42), so no index can find the largest one"
 		}
 		return slices.DeleteFunc(parts, func(p tablePart) bool { return c.needsScan(p.relation) }),
-			fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, scanned>>20)
+			fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it",
+				why, scanned>>20)
 	case !readable && unread == "" && !foreign && locks <= batchLocks:
 		// The role cannot read every partition directly. Query the parent instead, because that requires a
 		// privilege only on the parent.
@@ -70,7 +71,12 @@ func (c *Column) needsScan(r *relation) bool {
 // column name. The caller sets "filtered" if the query may have to skip many index entries; the task then counts as
 // a full scan.
 func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.Text) pgsql.Text, into ...any) task {
-	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}, columns: []string{c.Name}, withChildren: len(p.members) > 1}
+	t := task{
+		into:         into,
+		named:        &namedRelation{p.oid, &p.schema, &p.name},
+		columns:      []string{c.Name},
+		withChildren: len(p.members) > 1,
+	}
 	for _, r := range p.members {
 		t.relations = append(t.relations, r.oid)
 		t.indexes += r.indexes
@@ -96,7 +102,8 @@ func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.
 
 		// The server resolves the regclass after it has locked the table, so the OID is that of the table that was
 		// read.
-		return pgsql.Format("SELECT found.*, %s::regclass::oid FROM (%s) AS found", pgsql.Regclass(p.schema, p.name), query(from, column))
+		return pgsql.Format("SELECT found.*, %s::regclass::oid FROM (%s) AS found",
+			pgsql.Regclass(p.schema, p.name), query(from, column))
 	}
 
 	return t
@@ -131,7 +138,8 @@ func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 	query := func(from, column pgsql.Text) pgsql.Text {
 		where := pgsql.Format("%s BETWEEN %d AND %d", column, min(begin, end), max(begin, end))
 		if filtered || c.Column.Type == Numeric {
-			where += pgsql.Format(" AND (%s::numeric - (%d)) %% (%d::numeric * %d) = 0", column, begin, increment, f.Factor)
+			where += pgsql.Format(" AND (%s::numeric - (%d)) %% (%d::numeric * %d) = 0",
+				column, begin, increment, f.Factor)
 		}
 		return pgsql.Format("SELECT %s(%s)::int8 FROM %s WHERE %s", function, column, from, where)
 	}
@@ -146,7 +154,9 @@ func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 }
 
 // runSearches runs the searches, and calls found with each result, converted to a sequence value.
-func runSearches(ctx context.Context, conn *pgclient.Conn, searches []*search, found func(s *search, value int64)) error {
+func runSearches(
+	ctx context.Context, conn *pgclient.Conn, searches []*search, found func(s *search, value int64),
+) error {
 	tasks := make([]*task, len(searches))
 	for i, s := range searches {
 		tasks[i] = &s.task

@@ -31,7 +31,11 @@ func (s *Sequence) Unverified() (all []Unverified) {
 
 	for _, v := range s.views {
 		if !slices.ContainsFunc(s.Columns, func(c *Column) bool { return v.reads[c.Table.OID] }) {
-			all = append(all, Unverified{v.column, fmt.Sprintf("it belongs to a view (ALTER SEQUENCE %s OWNED BY TABLE.COLUMN names the column that stores its values)", s), true})
+			all = append(all, Unverified{
+				v.column,
+				fmt.Sprintf("it belongs to a view (ALTER SEQUENCE %s OWNED BY TABLE.COLUMN names the column that stores its values)", s),
+				true,
+			})
 		}
 	}
 
@@ -43,7 +47,9 @@ func (s *Sequence) Unverified() (all []Unverified) {
 func (c *Column) mayBeUnique() bool {
 	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
 		return i.Unique && (slices.Contains(i.Columns, c.Number) || slices.Contains(i.Columns, 0))
-	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool { return r.indexes > len(c.Table.Indexes) })
+	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool {
+		return r.indexes > len(c.Table.Indexes)
+	})
 }
 
 // MayRejectDuplicates reports whether an index of any kind can reject a row because of its value in c. Unlike Table.Unique,
@@ -51,13 +57,18 @@ func (c *Column) mayBeUnique() bool {
 func (c *Column) MayRejectDuplicates() bool {
 	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
 		unknown := slices.Contains(i.Columns, 0) && (len(i.inExpressions) == 0 || slices.Contains(i.inExpressions, 0))
-		return (i.Unique || i.Exclusion) && (unknown || slices.Contains(i.Columns, c.Number) || slices.Contains(i.inExpressions, c.Number))
-	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool { return r.indexes > len(c.Table.Indexes) })
+		return (i.Unique || i.Exclusion) &&
+			(unknown || slices.Contains(i.Columns, c.Number) || slices.Contains(i.inExpressions, c.Number))
+	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool {
+		return r.indexes > len(c.Table.Indexes)
+	})
 }
 
 // isEmpty reports whether t is known to have no rows.
 func (t *Table) isEmpty() bool {
-	return !slices.ContainsFunc(t.relation.family(), func(r *relation) bool { return r.stored && (!r.measured || r.bytes > 0) })
+	return !slices.ContainsFunc(t.relation.family(), func(r *relation) bool {
+		return r.stored && (!r.measured || r.bytes > 0)
+	})
 }
 
 // viewColumn is a column of a view whose default uses a sequence. It is never searched: reading a view runs its owner's

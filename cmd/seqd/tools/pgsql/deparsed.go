@@ -52,7 +52,8 @@ func Rename(sql string, renamed map[string]string) Text {
 		case previous == "::" && t == "double": // double precision
 		case previous == "::" || previous == "COLLATE":
 			t = "pg_catalog." + identifier(name)
-		case followsName || typeWords[previous] || previous == ")" || (previous == "(" && at(i-2) == "EXTRACT") || next == "=" || at(i+2) == "=>":
+		case followsName || typeWords[previous] || previous == ")" || (previous == "(" && at(i-2) == "EXTRACT") ||
+			next == "=" || at(i+2) == "=>":
 			t = identifier(name) // part of a type, an operator class, a field of a date, an option or a parameter
 		case next == "(":
 			t = "pg_catalog." + identifier(name)
@@ -72,7 +73,9 @@ func Rename(sql string, renamed map[string]string) Text {
 func isOperator(t string) bool { return t != "" && strings.Contains("-+*/<>=~!@#%^&|?`", t[:1]) }
 
 // typeWords are the keywords that an ordinary word can follow in a type name, as in "character varying".
-var typeWords = map[string]bool{"character": true, "bit": true, "time": true, "timestamp": true, "interval": true, "to": true}
+var typeWords = map[string]bool{
+	"character": true, "bit": true, "time": true, "timestamp": true, "interval": true, "to": true,
+}
 
 // nameOf returns the name that a token stands for. It reports false for a keyword, a constant or punctuation.
 func nameOf(t string) (string, bool) {

@@ -7,7 +7,16 @@ import (
 )
 
 func TestRename(t *testing.T) {
-	renamed := map[string]string{"id": "id2", "date": "date2", "order": "Order 2", "year": "y", "zone": "z", "varying": "v", "fillfactor": "f", "C": "c"}
+	renamed := map[string]string{
+		"id":         "id2",
+		"date":       "date2",
+		"order":      "Order 2",
+		"year":       "y",
+		"zone":       "z",
+		"varying":    "v",
+		"fillfactor": "f",
+		"C":          "c",
+	}
 	for sql, want := range map[string]Text{
 		`(id DESC, "order") INCLUDE (ids)`:                                                 `(id2 DESC, "Order 2") INCLUDE (ids)`,
 		`(date(at) > 'id'::date AND date > 0)`:                                             `(pg_catalog.date(at) OPERATOR(pg_catalog.>) 'id'::pg_catalog.date AND date2 OPERATOR(pg_catalog.>) 0)`,

@@ -53,7 +53,8 @@ func offsetFrom(from, anchor point, step uint64) uint64 {
 // not count, because repair scripts call them with whichever ID is the largest.
 func (p *pair) hasOwnStart() bool {
 	t := p.target
-	return t.Start != p.source.Start && t.Start != 1 && t.Start != -1 && offsetFrom(pointOf(t, t.Last), pointOf(t, t.Start), step(t)) == 0
+	return t.Start != p.source.Start && t.Start != 1 && t.Start != -1 &&
+		offsetFrom(pointOf(t, t.Last), pointOf(t, t.Start), step(t)) == 0
 }
 
 // base returns the first point of the series that the target is to follow. Usually that is its next value.
@@ -72,7 +73,8 @@ func (p *pair) base() point {
 	if !isUnused(t) && !repaired {
 		return next(t)
 	}
-	if !repaired && next(s) < next(t) && (t.Start == s.Start || (s.Negative() && !p.hasOwnStart())) && next(s) >= p.firstPoint() {
+	if !repaired && next(s) < next(t) && (t.Start == s.Start || (s.Negative() && !p.hasOwnStart())) &&
+		next(s) >= p.firstPoint() {
 		return next(s)
 	}
 	if t.Start == s.Start {
@@ -116,7 +118,8 @@ func (p *pair) checkDefinitions() {
 			s.Increment, t.Increment)
 	case !p.leavesSeries() || p.hasOwnStart():
 		if t.Called && p.base() != next(t) {
-			p.notes = append(p.notes, fmt.Sprintf("the target was set to %d, and takes the source's offset. %s", t.Last, own))
+			p.notes = append(p.notes,
+				fmt.Sprintf("the target was set to %d, and takes the source's offset. %s", t.Last, own))
 		}
 	case step(t)%step(s) != 0:
 		p.failure = fmt.Sprintf("the source has INCREMENT %d and the target has %d, so the target would return values that the source leaves to other sites or to the application. "+
@@ -125,7 +128,8 @@ func (p *pair) checkDefinitions() {
 		restart := max(next(t), next(s))
 		restart = restart.plus(offsetFrom(restart, pointOf(s, s.Last), step(s)))
 		p.failure = fmt.Sprintf("the source is at %d and the target at %d with INCREMENT %d, so the target may return the IDs of another site. "+
-			"To take the source's offset, stop the target's writers, run ALTER SEQUENCE %s RESTART %d there, and repeat this command. %s", s.Last, t.Last, s.Increment, t, restart.value(t), own)
+			"To take the source's offset, stop the target's writers, run ALTER SEQUENCE %s RESTART %d there, and repeat this command. %s",
+			s.Last, t.Last, s.Increment, t, restart.value(t), own)
 	}
 }
 
@@ -213,7 +217,8 @@ func (p *pair) shortage() string {
 	sourceLimit, _ := s.OwnCapacity()
 	if p.replaces() && s.Negative() && goal.value(t) >= 0 && left < s.Left(min(sourceLimit, 0))/2 {
 		return fmt.Sprintf("the source counts through the negative values (it is at %d), but the target continues at %d and has only %d values left; "+
-			"give the target the source's MINVALUE and position with ALTER SEQUENCE, or widen it", s.Last, goal.value(t), left)
+			"give the target the source's MINVALUE and position with ALTER SEQUENCE, or widen it",
+			s.Last, goal.value(t), left)
 	}
 
 	switch remedy := "; extend its range with ALTER SEQUENCE"; {
@@ -256,7 +261,8 @@ func (p *pair) position(goal point) (last int64, called bool) {
 	}
 
 	previous := goal.minus(step(t))
-	if goal > pointOf(t, t.Limit(nil)) || (s != nil && s.Called && previous == pointOf(s, s.Last) && previous >= p.firstPoint()) {
+	if goal > pointOf(t, t.Limit(nil)) ||
+		(s != nil && s.Called && previous == pointOf(s, s.Last) && previous >= p.firstPoint()) {
 		return previous.value(t), true
 	}
 

@@ -65,7 +65,8 @@ func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constrain
 		}
 
 		if !k.Allows(at.value(t)) {
-			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range", k.Column, phrase.Count(n, "more value"), at.value(t), k.Name)
+			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range",
+				k.Column, phrase.Count(n, "more value"), at.value(t), k.Name)
 			onSourceToo := sourceRejects(at) && (n > 0 || sourceRejects(next(p.source)))
 			p.reject(why, onSourceToo)
 			if !onSourceToo && p.margin > 0 && p.behind() { // No later run could undo the move.
@@ -109,7 +110,8 @@ func checkPrivileges(ctx context.Context, source, target *database, pairs []*pai
 				object = "SCHEMA " + d.Schema
 			}
 
-			text := fmt.Sprintf("on the target, %s has INSERT on %s, but its inserts fail for lack of a privilege; to fix that, run GRANT USAGE ON %s TO %[1]s", d.Role, d.Into, object)
+			text := fmt.Sprintf("on the target, %s has INSERT on %s, but its inserts fail for lack of a privilege; to fix that, run GRANT USAGE ON %s TO %[1]s",
+				d.Role, d.Into, object)
 			old := slices.ContainsFunc(before, func(b pginspect.Denied) bool {
 				return b.Role == d.Role && b.Schema == d.Schema && (d.Schema != "" || b.Into == d.Into)
 			})
@@ -138,7 +140,9 @@ func (db *database) lacksInsert(ctx context.Context, s *pginspect.Sequence, d pg
 
 	var role string
 	lacks := true
-	err := db.conn.Each(ctx, pgsql.Format("SELECT rolname FROM pg_roles WHERE has_any_column_privilege(oid, %d::oid, 'INSERT')", s.Columns[i].Table.OID),
+	err := db.conn.Each(ctx,
+		pgsql.Format("SELECT rolname FROM pg_roles WHERE has_any_column_privilege(oid, %d::oid, 'INSERT')",
+			s.Columns[i].Table.OID),
 		[]any{&role}, func() { lacks = lacks && pgsql.Identifier(role) != d.Role })
 
 	return lacks, err

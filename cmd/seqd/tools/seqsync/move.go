@@ -132,7 +132,8 @@ func (p *pair) lockFailure(blockers []pgclient.Blocker) string {
 		holder = blockers[0].String()
 	}
 
-	return fmt.Sprintf("cannot %s, because %s holds a lock on the sequence; end that transaction or raise --wait, and run the command again", action, holder)
+	return fmt.Sprintf("cannot %s, because %s holds a lock on the sequence; end that transaction or raise --wait, and run the command again",
+		action, holder)
 }
 
 // moveBatch moves sequences in one transaction.
@@ -209,12 +210,15 @@ func readLocked(ctx context.Context, tx pgclient.Tx, batch []*pair) error {
 	var queries []pgsql.Text
 	for i, p := range batch {
 		queries = append(queries, pgsql.Format(`SELECT %d, last_value, is_called, seqincrement, seqmin, seqmax
-FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`, i, p.target.SQL(), p.target.Literal(), p.target.OID))
+FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`,
+			i, p.target.SQL(), p.target.Literal(), p.target.OID))
 	}
 
 	var i, unchanged int
 	var now pginspect.Sequence
-	err := tx.Each(ctx, pgsql.Join(queries, "\nUNION ALL "), []any{&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max}, func() {
+	err := tx.Each(ctx, pgsql.Join(queries, "\nUNION ALL "), []any{
+		&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max,
+	}, func() {
 		if t := batch[i].target; now.Increment == t.Increment && now.Min == t.Min && now.Max == t.Max {
 			t.Last = now.Last
 			t.Called = now.Called

@@ -41,7 +41,12 @@ func (db *database) searchRows(ctx context.Context, searches []search, scan int6
 	for i, s := range searches {
 		plain := *s.sequence
 		plain.Cycle = false // See pair.cycles.
-		queries[i] = pginspect.RowSearch{Sequence: &plain, From: s.from.value(&plain), To: s.to.value(&plain), MaxGap: s.maxGap}
+		queries[i] = pginspect.RowSearch{
+			Sequence: &plain,
+			From:     s.from.value(&plain),
+			To:       s.to.value(&plain),
+			MaxGap:   s.maxGap,
+		}
 	}
 
 	results, err := db.ReadRows(ctx, db.conn, queries, scan)
@@ -89,7 +94,13 @@ func readPooled(ctx context.Context, source *database, pairs []*pair, o Options)
 	for _, p := range filter(pairs, (*pair).leavesSeries) {
 		for _, c := range p.source.Columns {
 			if s := p.source; c.Formula.Plain() && !c.Untrusted {
-				searches = append(searches, &pginspect.NewestSearch{Sequence: s, Column: c, From: point(0).value(s), To: next(s).value(s), Limit: poolSample})
+				searches = append(searches, &pginspect.NewestSearch{
+					Sequence: s,
+					Column:   c,
+					From:     point(0).value(s),
+					To:       next(s).value(s),
+					Limit:    poolSample,
+				})
 				owners = append(owners, p)
 			}
 		}
@@ -101,7 +112,8 @@ func readPooled(ctx context.Context, source *database, pairs []*pair, o Options)
 		for _, r := range q.Found {
 			offsets[offsetFrom(0, pointOf(q.Sequence, r.Value), step(q.Sequence))] = true
 		}
-		owners[i].pooled = owners[i].pooled || pginspect.LooksPooled(step(q.Sequence), int64(len(q.Found)), int64(len(offsets)), true)
+		owners[i].pooled = owners[i].pooled ||
+			pginspect.LooksPooled(step(q.Sequence), int64(len(q.Found)), int64(len(offsets)), true)
 	}
 
 	return err
@@ -113,7 +125,13 @@ func readSourceRows(ctx context.Context, source *database, pairs []*pair, o Opti
 	var searches []search
 	for _, p := range pairs {
 		if p.source != nil && p.failure == "" && !p.cycles() {
-			searches = append(searches, search{p.source, p.sourceRowsStart(), p.sourceEnd(), p.target.MaxGap(o.MaxGap), &p.sourceRows})
+			searches = append(searches, search{
+				p.source,
+				p.sourceRowsStart(),
+				p.sourceEnd(),
+				p.target.MaxGap(o.MaxGap),
+				&p.sourceRows,
+			})
 		}
 	}
 
@@ -125,7 +143,13 @@ func readTargetRows(ctx context.Context, target *database, pairs []*pair, o Opti
 	var searches []search
 	for _, p := range pairs {
 		if p.failure == "" && !p.wraps() {
-			searches = append(searches, search{p.target, p.targetRowsStart(), p.ceiling(), p.target.MaxGap(o.MaxGap), &p.targetRows})
+			searches = append(searches, search{
+				p.target,
+				p.targetRowsStart(),
+				p.ceiling(),
+				p.target.MaxGap(o.MaxGap),
+				&p.targetRows,
+			})
 		}
 	}
 

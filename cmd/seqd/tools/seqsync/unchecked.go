@@ -21,13 +21,15 @@ func (db *database) readHeld(ctx context.Context) error {
 	}
 	db.held = map[uint32]bool{}
 	var oid uint32
-	return db.conn.Each(ctx, "SELECT sequence::oid FROM seqd.suspended_sequences() WHERE cause = 'held'", []any{&oid}, func() { db.held[oid] = true })
+	return db.conn.Each(ctx, "SELECT sequence::oid FROM seqd.suspended_sequences() WHERE cause = 'held'",
+		[]any{&oid}, func() { db.held[oid] = true })
 }
 
 // noteHeld reminds the user that the command resumes nothing.
 func (r *Report) noteHeld(target *database) {
 	if len(target.held) > 0 {
-		r.add(Note, r.Target, "the sequences stay held. Call seqd.resume when you have covered every database that stores their IDs")
+		r.add(Note, r.Target,
+			"the sequences stay held. Call seqd.resume when you have covered every database that stores their IDs")
 	}
 }
 
@@ -88,7 +90,8 @@ func (p *pair) whyUnchecked(source, target *database) string {
 			"pass the last ID without a key, if any, to seqd.advance, and then use --except"
 	case s == nil && needsEvidence(source, target, t):
 		return fmt.Sprintf("no sequence of the source is paired with it, so it was compared with no ID of the source. To check it, run "+
-			"CREATE SEQUENCE NAME OWNED BY TABLE.COLUMN on the source, and pass --map NAME=%s. If the source does not store its IDs, %s", t.SQL(), advanceManually)
+			"CREATE SEQUENCE NAME OWNED BY TABLE.COLUMN on the source, and pass --map NAME=%s. If the source does not store its IDs, %s",
+			t.SQL(), advanceManually)
 	case s == nil || !target.restored:
 		return ""
 	case source.restored:
@@ -99,14 +102,17 @@ func (p *pair) whyUnchecked(source, target *database) string {
 		return "the sequence has CYCLE, so the IDs in tables do not show its position. Set it with setval, and then use --except"
 	case len(s.Columns) == 0:
 		return fmt.Sprintf("no column of the source is known to hold its IDs. To check it, run "+
-			"ALTER SEQUENCE %s OWNED BY TABLE.COLUMN on the source. If the source does not store its IDs, %s", s.SQL(), advanceManually)
+			"ALTER SEQUENCE %s OWNED BY TABLE.COLUMN on the source. If the source does not store its IDs, %s",
+			s.SQL(), advanceManually)
 	case hasExplicitLimit(s) && pointOf(s, s.Limit(nil)) < next(t):
-		return fmt.Sprintf("IDs beyond %d were not read, because the source's sequence ends there. Extend that sequence's range, or %s", s.Limit(nil), advanceManually)
+		return fmt.Sprintf("IDs beyond %d were not read, because the source's sequence ends there. Extend that sequence's range, or %s",
+			s.Limit(nil), advanceManually)
 	}
 
 	for _, c := range s.Columns {
 		if why := c.WhyNotSearchable(); why != "" {
-			return fmt.Sprintf("column %s on the source was not checked, because %s. Instead, %s", c.SQL(), why, advanceManually)
+			return fmt.Sprintf("column %s on the source was not checked, because %s. Instead, %s",
+				c.SQL(), why, advanceManually)
 		}
 	}
 

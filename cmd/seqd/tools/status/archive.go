@@ -50,7 +50,11 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 		first := reports[0]
 		reports = slices.DeleteFunc(reports, func(r archiveReport) bool { return r.Option == first.Option })
 		if first.Problem != "" {
-			problems = append(problems, ArchiveProblem{Text: first.Problem, Remedy: first.Remedy, Outage: first.Unavailable})
+			problems = append(problems, ArchiveProblem{
+				Text:   first.Problem,
+				Remedy: first.Remedy,
+				Outage: first.Unavailable,
+			})
 		}
 	}
 

@@ -13,7 +13,13 @@ import (
 func archived(problems ...string) *View {
 	v := threeNodes()
 	for i := range v.Nodes {
-		a := &peer.ArchiveStatus{State: peer.ArchiveAttached, Target: "pg", Option: "pg", Margin: 500, Age: 300 * time.Millisecond}
+		a := &peer.ArchiveStatus{
+			State:  peer.ArchiveAttached,
+			Target: "pg",
+			Option: "pg",
+			Margin: 500,
+			Age:    300 * time.Millisecond,
+		}
 		if i < len(problems) && problems[i] != "" {
 			a.Problem = problems[i]
 			a.Remedy = "Fix it."

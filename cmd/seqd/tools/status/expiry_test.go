@@ -45,7 +45,11 @@ func TestExpiredCertificateIsNoVerdict(t *testing.T) {
 		{"the tool's has expired", late, valid, "unknown: could not get the status"},
 		{"another CA", valid, clusterTLS(t), "unavailable: could not get the status"},
 	} {
-		node, err := peer.Listen(peer.Config{Listen: "127.0.0.1:0", TLS: c.node, Identity: func() peer.Identity { return peer.Identity{NodeID: "a"} }})
+		node, err := peer.Listen(peer.Config{
+			Listen:   "127.0.0.1:0",
+			TLS:      c.node,
+			Identity: func() peer.Identity { return peer.Identity{NodeID: "a"} },
+		})
 		must.OK(t, err)
 		tool, err := peer.Dialer(peer.Config{TLS: c.tool, Identity: func() peer.Identity { return peer.Identity{} }})
 		must.OK(t, err)

@@ -66,8 +66,9 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 	case err == nil:
 		return v.Health(ctx, t)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		h.add(Unavailable, "nothing listens on the cluster port %s. If seqd is running, pass its cluster port with --node. "+
-			"To check a server that runs with --cluster-listen off, use pg_isready, or request /readyz on the admin port (--admin-listen)", addr)
+		h.add(Unavailable,
+			"nothing listens on the cluster port %s. If seqd is running, pass its cluster port with --node. "+
+				"To check a server that runs with --cluster-listen off, use pg_isready, or request /readyz on the admin port (--admin-listen)", addr)
 	case ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded):
 		h.add(Unavailable, "the node at %s accepts connections but did not respond in time", addr)
 	case peer.IsExpiry(err):
@@ -151,7 +152,8 @@ func (v *View) fault(n peer.NodeStatus) (text string, serves bool) {
 	switch {
 	case silent && n.AnsweredBy != "":
 		return fmt.Sprintf("is unreachable, because its address leads to node %q. If the two have swapped their addresses, restart both with their "+
-			"earlier ones. Otherwise check the DNS record or the proxy of that address, and --cluster-advertise", peer.NameOf(n.AnsweredBy)), false
+			"earlier ones. Otherwise check the DNS record or the proxy of that address, and --cluster-advertise",
+			peer.NameOf(n.AnsweredBy)), false
 	case silent && n.ID == v.Contacted:
 		return "is unreachable from the leader", false
 	case silent:
@@ -211,7 +213,8 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	case reason != "":
 		h.add(Unavailable, "%s", reason)
 	// The check needs a commit, which slow disks can delay beyond its timeout. They are reported below.
-	case errors.Is(confirmation, context.DeadlineExceeded) && slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.Disk.Slow > 0 }):
+	case errors.Is(confirmation, context.DeadlineExceeded) &&
+		slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.Disk.Slow > 0 }):
 	case confirmation != nil:
 		h.add(symptom, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
 	}

@@ -33,9 +33,14 @@ func (v *View) Print(out io.Writer) error {
 	}
 
 	for _, row := range [][2]string{
-		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(peer.NameOf(v.Leader), "none")}, {"term", fmt.Sprint(v.Term)},
-		{"committed", committed}, {"applied", applied}, {"lease", lease},
-		{"format", fmt.Sprintf("%s (this node supports up to %d)", format, v.Version)}, {"as seen by", v.Describe(v.Node)},
+		{"cluster", cmp.Or(v.ClusterID, "none yet")},
+		{"leader", cmp.Or(peer.NameOf(v.Leader), "none")},
+		{"term", fmt.Sprint(v.Term)},
+		{"committed", committed},
+		{"applied", applied},
+		{"lease", lease},
+		{"format", fmt.Sprintf("%s (this node supports up to %d)", format, v.Version)},
+		{"as seen by", v.Describe(v.Node)},
 	} {
 		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
 	}
@@ -86,7 +91,8 @@ func (v *View) Print(out io.Writer) error {
 			maxFormat = fmt.Sprint(n.MaxFormat)
 		}
 
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Address, n.Role, lag, maxFormat, cmp.Or(member.Release, "unknown"), n.State)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Address, n.Role, lag,
+			maxFormat, cmp.Or(member.Release, "unknown"), n.State)
 	}
 
 	return w.Flush()

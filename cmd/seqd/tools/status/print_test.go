@@ -25,7 +25,8 @@ lease:       none
 format:      1 (this node supports up to 1)
 as seen by:  n3
 `},
-		{peer.Status{ClusterID: "abc", Node: "n3", Term: 7, Version: 3, Nodes: []peer.NodeStatus{{ID: "n1", Addr: "h1:5533", Voter: true}}}, `
+		{peer.Status{ClusterID: "abc", Node: "n3", Term: 7, Version: 3,
+			Nodes: []peer.NodeStatus{{ID: "n1", Addr: "h1:5533", Voter: true}}}, `
 cluster:     abc
 leader:      none
 term:        7

@@ -53,12 +53,14 @@ var (
 	mixedPair     = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|[^\s;]*)`)
 
 	// addressKey matches the normalized keywords that choose a server or belong to the login.
-	addressKey = regexp.MustCompile(`^(pg)?(host(addr|name)?|server|datasource|port|db(name)?|database|user(name|id)?|uid|` +
-		`password|passfile|pwd|psw|service(file)?|socket(dir|factory\w*)?|unix\w+|cloudsqlinstance)$`)
+	addressKey = regexp.MustCompile(
+		`^(pg)?(host(addr|name)?|server|datasource|port|db(name)?|database|user(name|id)?|uid|` +
+			`password|passfile|pwd|psw|service(file)?|socket(dir|factory\w*)?|unix\w+|cloudsqlinstance)$`)
 	// demandKey matches the keywords that demand something of the server, and noDemand their values that do not.
 	// The values allow and prefer are demands, because node-postgres takes them for require.
-	demandKey = regexp.MustCompile(`^(ssl|gss|krb|require|channelbinding|targetse|(root|client)certificate|integratedsecurity)`)
-	noDemand  = regexp.MustCompile(`(?i)^(disable|false|off|0|any|read-?write|primary|prefer-?(standby|secondary))$`)
+	demandKey = regexp.MustCompile(
+		`^(ssl|gss|krb|require|channelbinding|targetse|(root|client)certificate|integratedsecurity)`)
+	noDemand = regexp.MustCompile(`(?i)^(disable|false|off|0|any|read-?write|primary|prefer-?(standby|secondary))$`)
 )
 
 // parameter is a keyword with its value, as it was written.
@@ -162,7 +164,8 @@ func (a address) url(scheme string, query []string) string {
 		user = ""
 		query = append(query, "user="+conninfo.Escape(a.user))
 	}
-	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+conninfo.Escape(a.database)+"?"+strings.Join(query, "&"), "?")
+	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+conninfo.Escape(a.database)+
+		"?"+strings.Join(query, "&"), "?")
 }
 
 // redirectKeywords redirects a connection string with keywords, and keeps its syntax. It returns the old parameters, or
@@ -189,7 +192,12 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 		return "", nil
 	}
 
-	place := []string{"host=" + host, "port=" + a.port, "dbname=" + conninfo.Quote(a.database), "user=" + conninfo.Quote(a.user)}
+	place := []string{
+		"host=" + host,
+		"port=" + a.port,
+		"dbname=" + conninfo.Quote(a.database),
+		"user=" + conninfo.Quote(a.user),
+	}
 	return prefix + strings.Join(append(place, all.kept()...), " "), all
 }
 
@@ -203,5 +211,6 @@ func (all parameters) nameDatabase(value string) bool {
 		return true
 	}
 
-	return all.count("host", "hostaddr", "server", "port", "dbname", "database", "service", "user", "username", "userid", "sslmode") > 1
+	return all.count("host", "hostaddr", "server", "port", "dbname", "database", "service",
+		"user", "username", "userid", "sslmode") > 1
 }

@@ -18,8 +18,9 @@ import (
 var (
 	// skippedLine matches the server's summary of a dump, unless it has only skipped the owners and privileges of roles
 	// that do not exist. No test can depend on those, and nearly every dump has them.
-	skippedLine = regexp.MustCompile(`msg="skipped parts of a restored dump".* (?:on_missing_objects|rows|statements|column_types|table_kinds|` +
-		`defaults\w*|encodings|views|generated_\w+|triggers_and_rules|row_checks|collations)=`)
+	skippedLine = regexp.MustCompile(
+		`msg="skipped parts of a restored dump".* (?:on_missing_objects|rows|statements|column_types|table_kinds|` +
+			`defaults\w*|encodings|views|generated_\w+|triggers_and_rules|row_checks|collations)=`)
 	// scriptMessage matches a warning that a script has received. The submatch is the quoted text.
 	scriptMessage = regexp.MustCompile(`msg="message from initialization script".* message=("(?:\\.|[^"\\])*")`)
 	// skipCause matches the text of a warning about something that was skipped. The submatch is the cause.
@@ -63,7 +64,8 @@ func (s *skips) caveat() string {
 		example = fmt.Sprintf(" (%s, and %d more)", s.causes[0], len(s.causes)-1)
 	}
 
-	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, replace the command with false"
+	return "--init skipped parts of the schema" + pgsql.Printable(example) +
+		"; test those on PostgreSQL. To list them, replace the command with false"
 }
 
 // merged returns one variable for each of the databases that the environment names, if there are several.

@@ -14,7 +14,8 @@ var dotenvNames = []string{".env", ".env.local", ".env.test", ".env.test.local",
 const maxDotenv = 1 << 20
 
 // assignment matches a line of such a file. Its submatches are the name, and the value in one of its three forms.
-var assignment = regexp.MustCompile(`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
+var assignment = regexp.MustCompile(
+	`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
 
 // readDotenv returns the variables in the files of a directory. If there are none, it searches the parents up to the root
 // of the repository, as some of the libraries do.

@@ -26,58 +26,84 @@ func TestEnvironment(t *testing.T) {
 	)
 
 	always := environmentFor(sources{}, temporary)
-	want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"
+	want := "DATABASE_URL=postgresql://" + place +
+		" PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"
 	if strings.Join(always, " ") != want {
 		t.Errorf("got %q, want %s", always, want)
 	}
 
 	for inherited, want := range map[string]string{
-		"PGHOST=/tmp": "", "PGHOSTADDR=127.0.0.2": "", "PGSERVICE=live": "", "PGSERVICEFILE=f": "", "PGCLUSTER=15/main": "",
-		"PGPASSWORD=x": "", "PGSSLMODE=require": "", "PGSSLROOTCERT=system": "", "PGTARGETSESSIONATTRS=standby": "", "PGUSERNAME=u": "",
+		"PGHOST=/tmp": "", "PGHOSTADDR=127.0.0.2": "", "PGSERVICE=live": "",
+		"PGSERVICEFILE=f": "", "PGCLUSTER=15/main": "",
+		"PGPASSWORD=x": "", "PGSSLMODE=require": "", "PGSSLROOTCERT=system": "",
+		"PGTARGETSESSIONATTRS=standby": "", "PGUSERNAME=u": "",
 		"DATABASE_URL=sqlite:///db": "", "DATABASE_URL=": "",
 
-		"DATABASE_URL=postgresql+asyncpg://u:p@127.0.0.2/live?host=/tmp":        "DATABASE_URL=postgresql+asyncpg://" + place,
-		"TEST_DATABASE_URL=postgres:///live":                                    "TEST_DATABASE_URL=postgres://" + place,
-		`DIRECT_URL="postgresql://127.0.0.2/live"`:                              `DIRECT_URL="postgresql://` + place + `"`,
-		"PRISMA=postgres://127.0.0.2/live?sslmode=require&schema=app&host=/tmp": "PRISMA=postgres://" + place + "?schema=app",
-		"RESULT_BACKEND=db+postgresql://127.0.0.2/live":                         "RESULT_BACKEND=db+postgresql://" + place,
-		"PYTEST_ADDOPTS=--db=postgres://127.0.0.2/live -q":                      "PYTEST_ADDOPTS=--db=postgres://" + place + " -q",
-		`CONFIG={"a":"postgres:///a","b":"postgres:///b"}`:                      `CONFIG={"a":"postgres://` + place + `","b":"postgres://` + place + `"}`,
-		"DSN=host=127.0.0.2 port=5432":                                          "DSN=" + keywords,
-		"DSN=user=u password='a b' host = 127.0.0.2":                            "DSN=" + keywords,
-		"DB=Database=live; Host=127.0.0.2":                                      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
-		"DB=Server=127.0.0.2;Port=5432;User Id=u":                               "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
-		"URLS=postgres:///a?schema=a,postgres://127.0.0.2/live":                 "URLS=postgres://" + place,
-		"TAGS=env=ci service=web":                                               kept, "TAGS=host=runner": kept,
-		"DB=Server=127.0.0.2;Database=live;User Id=sa": kept, "DB=Server=127.0.0.2,1433;Database=live": kept, "DB=server=a;mode=b": kept,
-		"DB=Server=127.0.0.2;Database=live;Trusted_Connection=True": kept, "DSN=dbi:mysql:host=127.0.0.2;database=live": kept,
+		"DATABASE_URL=postgresql+asyncpg://u:p@127.0.0.2/live?host=/tmp": "DATABASE_URL=postgresql+asyncpg://" +
+			place,
+		"TEST_DATABASE_URL=postgres:///live": "TEST_DATABASE_URL=postgres://" +
+			place,
+		`DIRECT_URL="postgresql://127.0.0.2/live"`: `DIRECT_URL="postgresql://` + place +
+			`"`,
+		"PRISMA=postgres://127.0.0.2/live?sslmode=require&schema=app&host=/tmp": "PRISMA=postgres://" + place +
+			"?schema=app",
+		"RESULT_BACKEND=db+postgresql://127.0.0.2/live": "RESULT_BACKEND=db+postgresql://" +
+			place,
+		"PYTEST_ADDOPTS=--db=postgres://127.0.0.2/live -q": "PYTEST_ADDOPTS=--db=postgres://" +
+			place + " -q",
+		`CONFIG={"a":"postgres:///a","b":"postgres:///b"}`: `CONFIG={"a":"postgres://` + place +
+			`","b":"postgres://` + place + `"}`,
+		"DSN=host=127.0.0.2 port=5432":                          "DSN=" + keywords,
+		"DSN=user=u password='a b' host = 127.0.0.2":            "DSN=" + keywords,
+		"DB=Database=live; Host=127.0.0.2":                      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DB=Server=127.0.0.2;Port=5432;User Id=u":               "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"URLS=postgres:///a?schema=a,postgres://127.0.0.2/live": "URLS=postgres://" + place,
+		"TAGS=env=ci service=web":                               kept, "TAGS=host=runner": kept,
+		"DB=Server=127.0.0.2;Database=live;User Id=sa": kept, "DB=Server=127.0.0.2,1433;Database=live": kept,
+		"DB=server=a;mode=b": kept,
+		"DB=Server=127.0.0.2;Database=live;Trusted_Connection=True": kept,
+		"DSN=dbi:mysql:host=127.0.0.2;database=live":                kept,
 
 		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Search Path=app",
 		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable":                                              "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;SSL Mode=Disable",
-		"DB=Server=127.0.0.2;Database=live;Uid=u;Pwd=p":                                                 kept, "RUN=NODE_ENV=test node s.js --host=0.0.0.0 --port=3000": kept,
-		"DSN=host=127.0.0.2 dbname=live password=a;b=c":                                               "DSN=" + keywords,
-		"URL=postgres://127.0.0.2/live?%70ort=5432":                                                   "URL=postgres://" + place,
-		"DSN=dbi:Pg:dbname=live":                                                                      "DSN=dbi:Pg:" + keywords,
-		"DSN=dbi:Pg:db=live;host=127.0.0.2;options='-c a=b;c'":                                        "DSN=dbi:Pg:" + keywords + " options='-c a=b;c'",
-		"DSN=host=127.0.0.2 user=u sslmode=disable TimeZone=Asia/Tokyo sslrootcert=f":                 "DSN=" + keywords + " sslmode=disable TimeZone=Asia/Tokyo",
-		"DSN=host=127.0.0.2 user=u options='-c search_path=a,b;x=y' sslmode=verify-full":              "DSN=" + keywords + " options='-c search_path=a,b;x=y'",
-		"URL=postgres://127.0.0.2/live?sslmode=disable&socket_timeout=5&password=p":                   "URL=postgres://" + place + "?sslmode=disable&socket_timeout=5",
+		"DB=Server=127.0.0.2;Database=live;Uid=u;Pwd=p":                                                 kept,
+		"RUN=NODE_ENV=test node s.js --host=0.0.0.0 --port=3000":                                        kept,
+		"DSN=host=127.0.0.2 dbname=live password=a;b=c": "DSN=" +
+			keywords,
+		"URL=postgres://127.0.0.2/live?%70ort=5432": "URL=postgres://" + place,
+		"DSN=dbi:Pg:dbname=live": "DSN=dbi:Pg:" +
+			keywords,
+		"DSN=dbi:Pg:db=live;host=127.0.0.2;options='-c a=b;c'": "DSN=dbi:Pg:" +
+			keywords + " options='-c a=b;c'",
+		"DSN=host=127.0.0.2 user=u sslmode=disable TimeZone=Asia/Tokyo sslrootcert=f": "DSN=" +
+			keywords + " sslmode=disable TimeZone=Asia/Tokyo",
+		"DSN=host=127.0.0.2 user=u options='-c search_path=a,b;x=y' sslmode=verify-full": "DSN=" +
+			keywords + " options='-c search_path=a,b;x=y'",
+		"URL=postgres://127.0.0.2/live?sslmode=disable&socket_timeout=5&password=p": "URL=postgres://" +
+			place + "?sslmode=disable&socket_timeout=5",
 		"URL=postgres://127.0.0.2/live?target_session_attrs=standby&channel_binding=require&ssl=true": "URL=postgres://" + place,
 		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                                      "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
-		"DSN=user=u dbname=live":                                                                      "DSN=" + keywords,
-		"DSN=host=127.0.0.2 user=u":                                                                   "DSN=" + keywords,
-		"DSN=service=live":                                                                            "DSN=" + keywords,
-		"DSN=pgsql:host=127.0.0.2;dbname=live":                                                        "DSN=pgsql:" + keywords,
-		"DB=Host=127.0.0.2;Database=live":                                                             "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DSN=user=u dbname=live": "DSN=" +
+			keywords,
+		"DSN=host=127.0.0.2 user=u": "DSN=" +
+			keywords,
+		"DSN=service=live": "DSN=" +
+			keywords,
+		"DSN=pgsql:host=127.0.0.2;dbname=live": "DSN=pgsql:" +
+			keywords,
+		"DB=Host=127.0.0.2;Database=live": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
 
 		"URL=postgres://127.0.0.2/live?sslmode=prefer&schema=a": "URL=postgres://" + place + "?schema=a",
 		"URL=postgres://127.0.0.2/live?sslmode=allow":           "URL=postgres://" + place,
 		"URL=postgres://127.0.0.2/live?sslmode=off":             "URL=postgres://" + place,
 		"MYSQL_URL=Server=127.0.0.2;Database=live":              kept,
 
-		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept, "PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
-		"MONGO_DB_HOST=127.0.0.2": kept, "URL=perfecto://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
-		"DSN=mysql:host=127.0.0.2;dbname=live": kept, "LABELS=host=a,team=b": kept, "PATH=/usr/lib/postgresql/15/bin": kept,
+		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept,
+		"PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
+		"MONGO_DB_HOST=127.0.0.2": kept, "URL=perfecto://127.0.0.2": kept,
+		"OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
+		"DSN=mysql:host=127.0.0.2;dbname=live":        kept, "LABELS=host=a,team=b": kept,
+		"PATH=/usr/lib/postgresql/15/bin": kept,
 	} {
 		if want == kept {
 			want = inherited
@@ -136,10 +162,12 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"DB_SSLMODE=require", "", "DB_SSLMODE", "disable"},
 		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me@127.0.0.1:7/app"},
 		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
-		{"PGSERVICE=test", "PGSERVICE=live PGHOSTADDR=127.0.0.2", "PGSERVICE PGSERVICEFILE PGHOSTADDR", "seqd file 127.0.0.1"},
+		{"PGSERVICE=test", "PGSERVICE=live PGHOSTADDR=127.0.0.2", "PGSERVICE PGSERVICEFILE PGHOSTADDR",
+			"seqd file 127.0.0.1"},
 
 		{"", "DB_HOST=127.0.0.2 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
-		{"POSTGRES_USER=u", "DB_HOST=127.0.0.2 DB_PORT=3306 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
+		{"POSTGRES_USER=u", "DB_HOST=127.0.0.2 DB_PORT=3306 DB_NAME=other",
+			"DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 		{"", "URL=postgres://127.0.0.2/other", "URL", "-"},
 		{"PGHOST=127.0.0.2 MONGO_DB_NAME=x", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 		{"POSTGRES_HOST=127.0.0.2 POSTGRES_DB=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},

@@ -16,10 +16,11 @@ var (
 	// otherDriver matches the value of a variable such as DB_CONNECTION or DB_ENGINE.
 	otherDriver = regexp.MustCompile(`(?i)mysql|maria|mssql|sqlsrv|sqlserver|sqlite|oracle|mongo`)
 	// otherKeyword matches what only a connection string for SQL Server or MySQL contains.
-	otherKeyword = regexp.MustCompile(`(?i)(^|;)\s*(initial catalog|trusted_connection|encrypt|multipleactiveresultsets|` +
-		`provider|driver|uid|pwd|charset|character ?set|compress|allow\w+|trustservercertificate|treattinyasboolean|` +
-		`convertzerodatetime)\s*=|ssl ?mode\s*=\s*(none|preferred|required)|` +
-		`(user ?id|user(name)?)\s*=\s*(sa|root)\s*(;|$)|\b(1433|3306)\b|server\s*=\s*(tcp:|\(|[^;]*\\)`)
+	otherKeyword = regexp.MustCompile(
+		`(?i)(^|;)\s*(initial catalog|trusted_connection|encrypt|multipleactiveresultsets|` +
+			`provider|driver|uid|pwd|charset|character ?set|compress|allow\w+|trustservercertificate|treattinyasboolean|` +
+			`convertzerodatetime)\s*=|ssl ?mode\s*=\s*(none|preferred|required)|` +
+			`(user ?id|user(name)?)\s*=\s*(sa|root)\s*(;|$)|\b(1433|3306)\b|server\s*=\s*(tcp:|\(|[^;]*\\)`)
 	// ownProduct matches the signs of PostgreSQL in a variable's name or value.
 	ownProduct = regexp.MustCompile(`(?i)postgres|pgsql|(\b|_)pg|\b5432\b`)
 )

@@ -31,8 +31,9 @@ func (s sources) remaining(set overrides, command []string) (warnings []string) 
 		}
 
 		named[v.name] = true
-		warnings = append(warnings, fmt.Sprintf("%s in %s still leads to a real server; to use the temporary database instead, %s",
-			v.name, pgsql.Printable(v.file), remedy))
+		warnings = append(warnings,
+			fmt.Sprintf("%s in %s still leads to a real server; to use the temporary database instead, %s",
+				v.name, pgsql.Printable(v.file), remedy))
 	}
 
 	return warnings

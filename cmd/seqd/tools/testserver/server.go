@@ -35,12 +35,15 @@ func startServer(flags []string) (*server, error) {
 		return nil, err
 	}
 
-	cmd := exec.Command(self, slices.Concat([]string{"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
-		"--socket-dir=off", "--log-level=warn"}, flags)...)
+	cmd := exec.Command(self, slices.Concat([]string{
+		"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
+		"--socket-dir=off", "--log-level=warn",
+	}, flags)...)
 
 	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
-		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") || strings.HasPrefix(entry, "NOTIFY_SOCKET=")
+		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") ||
+			strings.HasPrefix(entry, "NOTIFY_SOCKET=")
 	})
 
 	cmd.Stdin = os.Stdin // for --init /dev/stdin

@@ -12,8 +12,9 @@ import (
 
 // relayed lists the signals that the command receives in place of this process. A signal that the caller ignores, as
 // nohup does, must remain ignored. The list is computed before main installs any handler.
-var relayed = slices.DeleteFunc([]os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2},
-	signal.Ignored)
+var relayed = slices.DeleteFunc([]os.Signal{
+	syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2,
+}, signal.Ignored)
 
 // relay makes the command receive each signal once. Ctrl-C and many supervisors signal the whole process group, which
 // includes the command. A second copy would make a test runner skip its cleanup.

@@ -11,12 +11,14 @@ import (
 var (
 	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
 	// PGCLUSTER belongs to Debian's wrapper for psql.
-	connectionVariable = regexp.MustCompile(`^PG(HOST\w*|PORT|DATABASE|USER\w*|PASS\w*|SERVICE\w*|SYSCONFDIR|CLUSTER|SSL\w*|GSS\w*|KRB\w*|` +
-		`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
+	connectionVariable = regexp.MustCompile(
+		`^PG(HOST\w*|PORT|DATABASE|USER\w*|PASS\w*|SERVICE\w*|SYSCONFDIR|CLUSTER|SSL\w*|GSS\w*|KRB\w*|` +
+			`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
 	// partVariable matches the common names for the parts of an application's database address.
 	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
 	// serverVariable matches any variable that seems to hold the host or the port of a database.
-	serverVariable = regexp.MustCompile(`(^|_)(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(\w+_)?(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
+	serverVariable = regexp.MustCompile(
+		`(^|_)(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(\w+_)?(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
 	// hostWithPort matches the value of a host variable from which the application also takes the port.
 	hostWithPort = regexp.MustCompile(`^([\w.-]+|\[.*\]):\d+$`)
 )

@@ -24,7 +24,8 @@ var commonMistakes = []Mistake{
 	{regexp.MustCompile(`^ *[\w-]+:\S`), `put a space after the colon, as in "key: value"`},
 	{regexp.MustCompile(`[“”‘’]`), "replace the typographic quotation marks with plain ones"},
 	{regexp.MustCompile(`: +("[^"]*|'[^']*)$`), "the closing quotation mark is missing"},
-	{regexp.MustCompile(`: +"[^"]*\\`), "a backslash inside double quotes starts an escape sequence; use single quotes"},
+	{regexp.MustCompile(`: +"[^"]*\\`),
+		"a backslash inside double quotes starts an escape sequence; use single quotes"},
 	{regexp.MustCompile(`: +\[[^\]]*$`), "the list has no closing bracket"},
 }
 
@@ -43,7 +44,8 @@ func Explain(text []byte, err error, mistakes []Mistake) error {
 		}
 
 		if found := phrase.DescribeInvisible(strings.Trim(lines[i], " \t\r\n")); found != "" {
-			return fmt.Errorf("line %d: the line %s; remove that character, or replace it with an ordinary space", i+1, found)
+			return fmt.Errorf("line %d: the line %s; remove that character, or replace it with an ordinary space",
+				i+1, found)
 		}
 
 		for _, mistake := range slices.Concat(commonMistakes, mistakes) {

@@ -38,7 +38,8 @@ func Parse(text []byte, mistakes ...Mistake) (*yaml.Node, error) {
 			return nil, Explain(text, errors.New(strings.TrimPrefix(err.Error(), "yaml: ")), mistakes)
 		case IsNull(document.Content[0]):
 		case !first:
-			return nil, ErrorAt(document.Content[0], "a second YAML document starts here, after ---; put everything in one document")
+			return nil, ErrorAt(document.Content[0],
+				"a second YAML document starts here, after ---; put everything in one document")
 		default:
 			root = document.Content[0]
 		}
@@ -66,7 +67,8 @@ type DuplicateError struct{ First, Second *yaml.Node }
 
 // Error implements error. The key could be a misplaced connection string, so it hides any password.
 func (e *DuplicateError) Error() string {
-	return fmt.Sprintf("line %d: mapping key %q already defined at line %d", e.Second.Line, connstring.Hide(e.Second.Value), e.First.Line)
+	return fmt.Sprintf("line %d: mapping key %q already defined at line %d",
+		e.Second.Line, connstring.Hide(e.Second.Value), e.First.Line)
 }
 
 // Pairs returns the entries of a mapping, followed by those that it inherits through the merge key << and does not override.

@@ -15,8 +15,18 @@ import (
 // CreateSequence returns the command that creates a sequence with default options.
 func CreateSequence(id engine.SequenceID, name string) engine.Command {
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: sequence.BigInt.Max(), Cache: 1}
-	s := engine.Sequence{OID: id.Sequence, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}
-	return &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.PutSequence{Sequence: s, Position: &sequence.State{LastValue: 1}}}}
+	s := engine.Sequence{
+		OID:         id.Sequence,
+		Schema:      engine.PublicNamespace,
+		Name:        name,
+		Owner:       engine.BootstrapSuperuser,
+		Persistence: engine.Permanent,
+		Params:      p,
+	}
+	return &engine.Commit{
+		Database: id.Database,
+		Writes:   []engine.Write{&engine.PutSequence{Sequence: s, Position: &sequence.State{LastValue: 1}}},
+	}
 }
 
 // Entry returns e as the log entry with the given index, appended now.

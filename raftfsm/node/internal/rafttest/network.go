@@ -21,7 +21,12 @@ type Network struct {
 
 // NewNetwork returns a network without hosts.
 func NewNetwork() *Network {
-	return &Network{hosts: map[string]*Host{}, rules: map[route]DialRule{}, leads: map[route]string{}, conns: map[route][]net.Conn{}}
+	return &Network{
+		hosts: map[string]*Host{},
+		rules: map[route]DialRule{},
+		leads: map[route]string{},
+		conns: map[route][]net.Conn{},
+	}
 }
 
 // Boot returns a new host, which replaces any earlier one with the same address.

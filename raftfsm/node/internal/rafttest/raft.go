@@ -67,7 +67,9 @@ func (f *Firewall) out(to raft.ServerID) error {
 }
 
 // AppendEntries implements raft.Transport.
-func (f *Firewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (f *Firewall) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	err := f.out(id)
 	if heartbeat := len(a.Entries) == 0 && a.PrevLogEntry == 0 && a.LeaderCommitIndex == 0; err == nil && !heartbeat {
 		err = f.Cuts.check("entries " + f.From + ">" + peer.NameOf(string(id))) // raft backs off replication after failures, but not heartbeats.
@@ -85,7 +87,9 @@ func (f *Firewall) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raf
 }
 
 // RequestVote implements raft.Transport.
-func (f *Firewall) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+func (f *Firewall) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse,
+) error {
 	if err := f.out(id); err != nil {
 		return err
 	}
@@ -93,7 +97,9 @@ func (f *Firewall) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (f *Firewall) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
+func (f *Firewall) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse,
+) error {
 	if err := f.out(id); err != nil {
 		return err
 	}

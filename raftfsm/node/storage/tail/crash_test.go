@@ -141,7 +141,8 @@ func (p *process) operate(term uint64) {
 		}
 		var entries []*raft.Log
 		for i := range 1 + p.rng.Uint64N(3) {
-			entries = append(entries, entry(next+i, term, p.rng.IntN([]int{10, 10, 10, 1000, 1000, 3000, 9000}[p.rng.IntN(7)])))
+			entries = append(entries,
+				entry(next+i, term, p.rng.IntN([]int{10, 10, 10, 1000, 1000, 3000, 9000}[p.rng.IntN(7)])))
 		}
 		p.do(slices.Concat(p.want, entries), func() error { return p.log.StoreLogs(entries) })
 	}
@@ -149,7 +150,12 @@ func (p *process) operate(term uint64) {
 
 // simulate runs the operations of a seed with the given faults, and returns the number of steps.
 func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
-	p := &process{t: t, name: fmt.Sprintf("seed %d, faults %v", seed, faults), rng: rand.New(rand.NewPCG(seed, 2)), disk: newDisk()}
+	p := &process{
+		t:    t,
+		name: fmt.Sprintf("seed %d, faults %v", seed, faults),
+		rng:  rand.New(rand.NewPCG(seed, 2)),
+		disk: newDisk(),
+	}
 	divideAt := 2 + seed%2*12
 	for step := range faults {
 		seed += uint64(step) << 32
@@ -188,7 +194,11 @@ func TestFaultAtEveryStep(t *testing.T) {
 		for step := range simulate(t, seed, nil) {
 			for f := range faultKinds {
 				second := step + 2 + rng.IntN(6)
-				simulate(t, seed, map[int]fault{step + 1: f, second: fault(rng.IntN(int(faultKinds))), second + 1 + rng.IntN(6): powerLoss})
+				simulate(t, seed, map[int]fault{
+					step + 1:                 f,
+					second:                   fault(rng.IntN(int(faultKinds))),
+					second + 1 + rng.IntN(6): powerLoss,
+				})
 			}
 		}
 	}

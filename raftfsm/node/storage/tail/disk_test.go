@@ -41,7 +41,12 @@ type disk struct {
 }
 
 func newDisk() *disk {
-	return &disk{rng: rand.New(rand.NewPCG(1, 1)), faults: map[int]fault{}, entries: map[uint64]raft.Log{}, keys: map[string][]byte{}}
+	return &disk{
+		rng:     rand.New(rand.NewPCG(1, 1)),
+		faults:  map[int]fault{},
+		entries: map[uint64]raft.Log{},
+		keys:    map[string][]byte{},
+	}
 }
 
 // step runs one step. The function do asks before each part of its effect whether that part happens.

@@ -51,7 +51,8 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 					least = len(want)
 				}
 				if len(got) < least || len(got) > len(want) || !sameEntries(got, want[:len(got)]) {
-					t.Fatalf("seed %d, damage %d at offset %d: got %d of %d entries, want a prefix of at least %d", seed, kind, at, len(got), len(want), least)
+					t.Fatalf("seed %d, damage %d at offset %d: got %d of %d entries, want a prefix of at least %d",
+						seed, kind, at, len(got), len(want), least)
 				}
 			}
 		}
@@ -76,7 +77,8 @@ func TestSalvageIsExact(t *testing.T) {
 			l, complete, err := salvage(d, file, small)
 			must.OK(t, err)
 			if got := readAll(t, l); !sameEntries(got, want) || complete != (at > 0 && len(want) == len(entries)) {
-				t.Errorf("%d records, offset %d: got %d entries, want %d; complete is %v", records, at, len(got), len(want), complete)
+				t.Errorf("%d records, offset %d: got %d entries, want %d; complete is %v",
+					records, at, len(got), len(want), complete)
 			}
 		}
 	}

@@ -193,7 +193,8 @@ func example() (file []byte, entries []*raft.Log) {
 	fill(file[BlockSize:], 1, stamp{}, nil)
 	fill(file[BlockSize:][:BlockSize], 1, stamp{0x0102030405060709, 1, 1}, appendEntries(nil, entries[:2]))
 	fill(file[2*BlockSize:][:2*BlockSize], 2, stamp{0x0102030405060709, 2, 2}, appendEntries(nil, entries[2:]))
-	fill(file[4*BlockSize:][:sectorSize], 4, stamp{0x0102030405060709, 4, 1}, appendEntries(nil, []*raft.Log{entry(11, 3, 1)}))
+	fill(file[4*BlockSize:][:sectorSize], 4, stamp{0x0102030405060709, 4, 1},
+		appendEntries(nil, []*raft.Log{entry(11, 3, 1)}))
 
 	return file, entries
 }
@@ -225,7 +226,8 @@ func TestStoredExample(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	undivided, _ := example()
 	divided, _ := dividedExample()
-	for _, at := range []uint16{0, 1, payloadAt + 16, payloadAt + 17, BlockSize + 8, BlockSize + 10, BlockSize + payloadAt, BlockSize + payloadAt + countSize + 25} {
+	for _, at := range []uint16{0, 1, payloadAt + 16, payloadAt + 17, BlockSize + 8, BlockSize + 10,
+		BlockSize + payloadAt, BlockSize + payloadAt + countSize + 25} {
 		f.Add(at, []byte{0xff, 0xff, 0xff, 0xff})
 	}
 

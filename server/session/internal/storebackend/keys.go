@@ -9,7 +9,9 @@ import (
 )
 
 // StartAllocate executes the calls at once.
-func (b *Backend) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+func (b *Backend) StartAllocate(
+	_ context.Context, _ uint64, calls []engine.KeyCall, wake func(),
+) (values.PendingKeys, error) {
 	r, err := b.apply(&engine.Allocate{Calls: calls, Seed: counters.Seed{1}, Room: engine.UnlimitedRoom})
 	if err != nil {
 		return nil, err

@@ -48,7 +48,8 @@ func TestBulkWritesFindDuplicates(t *testing.T) {
 // TestBulkWriteSeesConcurrentKey commits a key while COPY waits for input in the middle of a batch.
 func TestBulkWriteSeesConcurrentKey(t *testing.T) {
 	first := connectInProcess(t)
-	second, err := pgconn.Connect(t.Context(), "postgres://postgres@"+first.Conn().RemoteAddr().String()+"/postgres?sslmode=disable")
+	second, err := pgconn.Connect(t.Context(),
+		"postgres://postgres@"+first.Conn().RemoteAddr().String()+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,9 +84,15 @@ func TestBulkWriteSeesConcurrentKey(t *testing.T) {
 func TestBulkWritesDoNotCopyTheTablePerRow(t *testing.T) {
 	const rows, limit = 2000, 1000
 	conn := connectInProcess(t)
-	runSQL(t, conn, fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, %d)", rows))
+	runSQL(t, conn,
+		fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, %d)", rows))
 
-	for _, sql := range []string{"UPDATE t SET id = -id", "UPDATE t SET v = 1", "INSERT INTO t SELECT -id FROM t", "DELETE FROM t"} {
+	for _, sql := range []string{
+		"UPDATE t SET id = -id",
+		"UPDATE t SET v = 1",
+		"INSERT INTO t SELECT -id FROM t",
+		"DELETE FROM t",
+	} {
 		var before, after runtime.MemStats
 		runSQL(t, conn, "BEGIN; LOCK t; SELECT FROM t WHERE id = 1")
 		runtime.ReadMemStats(&before)

@@ -11,14 +11,20 @@ func TestLongListsAreHashed(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, "CREATE EXTENSION citext")
 
-	for _, test := range []string{"NOT IN (%s)", "IN (%s)", "<> ALL (ARRAY[%s]::citext[])", "= ANY (ARRAY(SELECT unnest(ARRAY[%s]::citext[])))"} {
+	for _, test := range []string{
+		"NOT IN (%s)",
+		"IN (%s)",
+		"<> ALL (ARRAY[%s]::citext[])",
+		"= ANY (ARRAY(SELECT unnest(ARRAY[%s]::citext[])))",
+	} {
 		work := func(n int) float64 {
 			list := make([]string, n)
 			for i := range list {
 				list[i] = fmt.Sprintf("'X%d'", i)
 			}
-			return allocationsOf(t, conn, fmt.Sprintf("SELECT count(*) FROM generate_series(1, %d) g WHERE ('X' || g)::citext "+test,
-				n, strings.Join(list, ",")))
+			return allocationsOf(t, conn,
+				fmt.Sprintf("SELECT count(*) FROM generate_series(1, %d) g WHERE ('X' || g)::citext "+test,
+					n, strings.Join(list, ",")))
 		}
 
 		if a, b := work(200), work(800); b > 6*a {

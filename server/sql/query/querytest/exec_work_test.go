@@ -9,7 +9,8 @@ import (
 func TestWorkPerLookup(t *testing.T) {
 	const lookups = 400
 	conn := connectInProcess(t)
-	runSQL(t, conn, `CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT g, g FROM generate_series(1, 5000) g`)
+	runSQL(t, conn,
+		`CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT g, g FROM generate_series(1, 5000) g`)
 
 	for i := range lookups / 4 { // A foreign key has four triggers.
 		runSQL(t, conn, fmt.Sprintf("CREATE TABLE r%d (id int PRIMARY KEY, parent int REFERENCES r%[1]d)", i))
@@ -20,7 +21,8 @@ func TestWorkPerLookup(t *testing.T) {
 		limit     float64
 	}{
 		{"join through a primary key", "SELECT sum(v) FROM generate_series(1, 400) g JOIN t ON id = g", 5},
-		{"subquery through a primary key", "SELECT sum((SELECT v FROM t WHERE id = g)) FROM generate_series(1, 400) g", 14},
+		{"subquery through a primary key",
+			"SELECT sum((SELECT v FROM t WHERE id = g)) FROM generate_series(1, 400) g", 14},
 		{"pg_dump's parents of triggers", `SELECT FROM pg_trigger t LEFT JOIN pg_trigger u ON u.oid = t.tgparentid
 			WHERE NOT t.tgisinternal OR t.tgenabled != u.tgenabled`, 4},
 	} {
@@ -36,7 +38,8 @@ func TestWorkPerLookup(t *testing.T) {
 func TestCorrelatedJoinStartsWithSearchedTable(t *testing.T) {
 	const rows = 200
 	conn := connectInProcess(t)
-	runSQL(t, conn, fmt.Sprintf(`CREATE TABLE t AS SELECT g AS id, g + 1 AS k, 'row' || g AS s FROM generate_series(1, %d) g;
+	runSQL(t, conn,
+		fmt.Sprintf(`CREATE TABLE t AS SELECT g AS id, g + 1 AS k, 'row' || g AS s FROM generate_series(1, %d) g;
 		CREATE INDEX ON t (k); CREATE TABLE half AS SELECT * FROM t WHERE id %% 2 = 0`, rows))
 
 	for _, from := range []string{

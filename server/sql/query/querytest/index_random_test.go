@@ -75,7 +75,8 @@ func (g *indexGenerator) condition() string {
 	case 1:
 		return k.text + " BETWEEN " + g.value(k) + " AND " + g.value(k)
 	case 2:
-		return k.text + g.pick(" IN (", " IN (", " NOT IN (") + g.repeat(12, ", ", func() string { return g.value(indexedKey{values: k.same}) }) + ")"
+		return k.text + g.pick(" IN (", " IN (", " NOT IN (") +
+			g.repeat(12, ", ", func() string { return g.value(indexedKey{values: k.same}) }) + ")"
 	case 3:
 		other := g.key()
 		return fmt.Sprintf("(%s, %s) %s (%s, %s)", k.text, other.text, op, g.value(k), g.value(other))
@@ -120,8 +121,9 @@ func (g *indexGenerator) statement(id int) (sql string, ordered bool) {
 	case 0, 1, 2:
 		// Ties make the rows ambiguous, so compare the ranks of the sort keys.
 		order := g.repeat(2, ", ", func() string { return g.key().text + g.direction() }) + g.pick("", "", ", id")
-		return qualified(fmt.Sprintf("SELECT r FROM unnest(ARRAY(SELECT id FROM $T WHERE %s ORDER BY %s LIMIT %d OFFSET %d%s)) "+
-			"WITH ORDINALITY u (id, place) JOIN (SELECT id, rank() OVER (ORDER BY %[2]s) r FROM $T) ranks USING (id) ORDER BY place",
+		return qualified(fmt.Sprintf(
+			"SELECT r FROM unnest(ARRAY(SELECT id FROM $T WHERE %s ORDER BY %s LIMIT %d OFFSET %d%s)) "+
+				"WITH ORDINALITY u (id, place) JOIN (SELECT id, rank() OVER (ORDER BY %[2]s) r FROM $T) ranks USING (id) ORDER BY place",
 			g.where(""), order, g.IntN(6), g.IntN(3), g.pick("", "", " FOR UPDATE")), ""), true
 	case 3:
 		if slices.Contains([]string{"@y", "@o"}, k) {
@@ -130,11 +132,15 @@ func (g *indexGenerator) statement(id int) (sql string, ordered bool) {
 		return qualified(fmt.Sprintf("SELECT id FROM $T, (SELECT min(%s) low, max(%[1]s) high FROM $T WHERE %s) m WHERE %[1]s = low OR %[1]s = high",
 			k, g.where("")), ""), false
 	case 4:
-		return fmt.Sprintf("SELECT x.id, y.id FROM $T x %s $T y ON %s AND %s WHERE %s", g.pick("JOIN", "LEFT JOIN"), join, g.where("y."), g.where("x.")), false
+		return fmt.Sprintf("SELECT x.id, y.id FROM $T x %s $T y ON %s AND %s WHERE %s",
+			g.pick("JOIN", "LEFT JOIN"), join, g.where("y."), g.where("x.")), false
 	case 5:
-		return fmt.Sprintf("SELECT id, (SELECT max(y.id) FROM $T y WHERE %s AND %s) FROM $T x WHERE %s", join, g.where("y."), g.where("x.")), false
+		return fmt.Sprintf("SELECT id, (SELECT max(y.id) FROM $T y WHERE %s AND %s) FROM $T x WHERE %s",
+			join, g.where("y."), g.where("x.")), false
 	case 6:
-		return g.pick("UPDATE $T SET a = (id % 4), s = c, z = t, n = -n WHERE ", "DELETE FROM $T WHERE id % 9 = 0 AND ") + g.where("") + " RETURNING id;" + g.row(id), false
+		return g.pick("UPDATE $T SET a = (id % 4), s = c, z = t, n = -n WHERE ",
+			"DELETE FROM $T WHERE id % 9 = 0 AND ") +
+			g.where("") + " RETURNING id;" + g.row(id), false
 	}
 
 	return "SELECT id FROM $T WHERE " + g.where(""), false
@@ -164,9 +170,11 @@ func (g *indexGenerator) schema() string {
 		g.predicates = append(g.predicates, g.condition())
 	}
 
-	sql := fmt.Sprintf("CREATE TABLE plain (%s); CREATE TABLE indexed (%[1]s); CREATE UNIQUE INDEX ON indexed (id);", columns)
+	sql := fmt.Sprintf("CREATE TABLE plain (%s); CREATE TABLE indexed (%[1]s); CREATE UNIQUE INDEX ON indexed (id);",
+		columns)
 	for range 4 {
-		sql += "CREATE INDEX ON indexed (" + g.repeat(3, ", ", func() string { return g.key().text + g.direction() }) + ")"
+		sql += "CREATE INDEX ON indexed (" +
+			g.repeat(3, ", ", func() string { return g.key().text + g.direction() }) + ")"
 		// Comparisons between different date types are not immutable.
 		predicate := g.pick(g.predicates...)
 		if g.IntN(3) == 0 && !strings.Contains(predicate, "date '") && !strings.Contains(predicate, "timestamp") {
@@ -181,7 +189,8 @@ func (g *indexGenerator) schema() string {
 // TestIndexesDoNotChangeResults runs random statements on a table with indexes and on a copy without.
 func TestIndexesDoNotChangeResults(t *testing.T) {
 	conn := connectInProcess(t)
-	runSQL(t, conn, "CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); SET timezone = 'America/New_York'")
+	runSQL(t, conn,
+		"CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); SET timezone = 'America/New_York'")
 
 	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 12)) {
 		g := &indexGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}
@@ -189,7 +198,8 @@ func TestIndexesDoNotChangeResults(t *testing.T) {
 		runSQL(t, conn, schema)
 
 		both := func(sql string) (plain, indexed []string) {
-			return runSQL(t, conn, strings.ReplaceAll(sql, "$T", "plain")), runSQL(t, conn, strings.ReplaceAll(sql, "$T", "indexed"))
+			return runSQL(t, conn, strings.ReplaceAll(sql, "$T", "plain")), runSQL(t, conn,
+				strings.ReplaceAll(sql, "$T", "indexed"))
 		}
 
 		var rows strings.Builder

@@ -160,7 +160,8 @@ func TestFailingIndexKeyFallsBackToScan(t *testing.T) {
 // A scan of the catalog in any of these statements allocates memory for each table.
 func TestDDLDoesNotScanTheCatalog(t *testing.T) {
 	conn := connectInProcess(t)
-	runSQL(t, conn, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE uses (x e DEFAULT 'a'); CREATE ROLE r; GRANT SELECT ON uses TO r")
+	runSQL(t, conn,
+		"CREATE TYPE e AS ENUM ('a'); CREATE TABLE uses (x e DEFAULT 'a'); CREATE ROLE r; GRANT SELECT ON uses TO r")
 	tables := 0
 
 	work := func(size int) (counts []float64) {
@@ -186,4 +187,8 @@ func TestDDLDoesNotScanTheCatalog(t *testing.T) {
 	}
 }
 
-var catalogStatements = []string{"DROP OWNED BY r; DROP ROLE r", "ALTER TYPE e RENAME VALUE 'a' TO 'b'", "DROP TYPE e CASCADE"}
+var catalogStatements = []string{
+	"DROP OWNED BY r; DROP ROLE r",
+	"ALTER TYPE e RENAME VALUE 'a' TO 'b'",
+	"DROP TYPE e CASCADE",
+}

@@ -36,8 +36,9 @@ func (n explained) nullableOutputs() (list []string) {
 // inferNullable reports for each column of a prepared statement whether Rust's sqlx takes it to be nullable.
 func inferNullable(t *testing.T, conn *pgconn.PgConn, s *pgconn.StatementDescription) (nullable []bool) {
 	for _, f := range s.Fields {
-		notNull := runSQL(t, conn, fmt.Sprintf("SELECT attnotnull FROM pg_attribute WHERE attrelid = %d AND attnum = %d",
-			f.TableOID, f.TableAttributeNumber))
+		notNull := runSQL(t, conn,
+			fmt.Sprintf("SELECT attnotnull FROM pg_attribute WHERE attrelid = %d AND attnum = %d",
+				f.TableOID, f.TableAttributeNumber))
 		nullable = append(nullable, !slices.Contains(notNull, "t"))
 	}
 

@@ -24,7 +24,9 @@ func TestCatalogSearchesMatchScans(t *testing.T) {
 		}
 	}
 
-	for _, pattern := range []string{`a_b`, `a\_b`, `a\_%`, `a\\b`, `a%`, `s1%`, `s2_`, `s9_`, `s%`, `pg\_class`, `pg\_c%`} {
+	for _, pattern := range []string{
+		`a_b`, `a\_b`, `a\_%`, `a\\b`, `a%`, `s1%`, `s2_`, `s9_`, `s%`, `pg\_class`, `pg\_c%`,
+	} {
 		check("SELECT oid FROM pg_class WHERE %s ORDER BY 1", "relname LIKE '"+pattern+"'")
 	}
 

@@ -152,7 +152,8 @@ func TestSimulations(t *testing.T) {
 	for seed, s := range []scenario{
 		{name: "flat", truth: flat, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
 		{name: "knee", truth: knee, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
-		{name: "knee among seven sizes", truth: []float64{20, 35, 60, 85, 99, 100, 100}, noise: 0.05, decidedMin: 0.95, decidedMax: 1},
+		{name: "knee among seven sizes", truth: []float64{20, 35, 60, 85, 99, 100, 100},
+			noise: 0.05, decidedMin: 0.95, decidedMax: 1},
 		{name: "flat with drift", truth: flat, noise: 0.05, drift: 0.02, decidedMin: 0.95, decidedMax: 1},
 		{name: "knee with drift", truth: knee, noise: 0.05, drift: -0.02, decidedMin: 0.95, decidedMax: 1},
 		{name: "flat with bursts", truth: flat, noise: 0.05, bursts: 0.05, decidedMin: 0.9, decidedMax: 1},
@@ -162,7 +163,8 @@ func TestSimulations(t *testing.T) {
 		{name: "gain of 9.9%", truth: []float64{100, 109.9}, noise: 0.1, decidedMax: 1},
 		{name: "gain of 25.1%", truth: []float64{100, 125.1}, noise: 0.1, decidedMax: 1},
 		{name: "flat with heavy noise", truth: flat, noise: 0.9, outliers: 0.1, decidedMax: 0.03},
-		{name: "gain of 30% with heavy noise", truth: []float64{100, 130, 130}, noise: 0.9, outliers: 0.1, decidedMax: 0.03},
+		{name: "gain of 30% with heavy noise", truth: []float64{100, 130, 130},
+			noise: 0.9, outliers: 0.1, decidedMax: 0.03},
 	} {
 		random := rand.New(rand.NewPCG(uint64(seed), 1))
 		var decided, wrong, missed, rounds float64
@@ -182,7 +184,8 @@ func TestSimulations(t *testing.T) {
 		}
 
 		n := float64(runs)
-		t.Logf("%-30s decided %5.1f%%, wrong %.2f%%, interval missed %.2f%%, %.0f rounds", s.name, 100*decided/n, 100*wrong/n, 100*missed/n, rounds/n)
+		t.Logf("%-30s decided %5.1f%%, wrong %.2f%%, interval missed %.2f%%, %.0f rounds",
+			s.name, 100*decided/n, 100*wrong/n, 100*missed/n, rounds/n)
 		if wrong/n > 0.02 || missed/n > 1-Confidence || decided/n < s.decidedMin || decided/n > s.decidedMax {
 			t.Errorf("%s: a rate is outside its limits", s.name)
 		}
@@ -219,7 +222,8 @@ func TestKnownGains(t *testing.T) {
 				// Between the thresholds and close to them, the answer may vary or take more rounds.
 				clear := gain <= 0.1 || gain >= 0.3
 				if 20*tooSlow >= runs || (clear && float64(same) < machine.answers*float64(runs)) {
-					t.Errorf("throughputs %.2f, %s: choices %v, of which %d are too slow", s.truth, machine.name, choices, tooSlow)
+					t.Errorf("throughputs %.2f, %s: choices %v, of which %d are too slow",
+						s.truth, machine.name, choices, tooSlow)
 				}
 			}
 		}

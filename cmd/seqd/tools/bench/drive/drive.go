@@ -49,13 +49,15 @@ func (l *Load) check() error {
 	case len(l.Servers) == 0 || l.Clients < 1 || l.Batch < 1:
 		return errors.New("a workload needs at least one server, one client and one value per statement")
 	case l.Depth < 1 || (l.Depth > 1 && l.Protocol != result.Pipelined):
-		return fmt.Errorf("invalid pipeline depth %d: must be at least 1, and can be greater than 1 only with protocol %q", l.Depth, result.Pipelined)
+		return fmt.Errorf("invalid pipeline depth %d: must be at least 1, and can be greater than 1 only with protocol %q",
+			l.Depth, result.Pipelined)
 	case !slices.Contains([]string{result.Simple, result.Extended, result.Prepared, result.Pipelined}, l.Protocol):
 		return fmt.Errorf("unknown protocol %q", l.Protocol)
 	case !slices.Contains([]string{result.Long, result.Reconnect, result.Discard}, l.Session):
 		return fmt.Errorf("unknown session style %q", l.Session)
 	case (l.Every < 1) != (l.Session == result.Long):
-		return fmt.Errorf("session style %q: %d is not a valid number of statements between reconnects or discards", l.Session, l.Every)
+		return fmt.Errorf("session style %q: %d is not a valid number of statements between reconnects or discards",
+			l.Session, l.Every)
 	}
 
 	return nil
@@ -102,7 +104,12 @@ func Open(ctx context.Context, load Load) (*Fleet, error) {
 	f := &Fleet{load: load}
 	messages := makeMessages(load)
 	for i := range load.Clients {
-		f.clients = append(f.clients, &client{fleet: f, server: load.Servers[i%len(load.Servers)], messages: messages, tally: Tally{Latency: result.NewLatency()}})
+		f.clients = append(f.clients, &client{
+			fleet:    f,
+			server:   load.Servers[i%len(load.Servers)],
+			messages: messages,
+			tally:    Tally{Latency: result.NewLatency()},
+		})
 	}
 
 	errs := make([]error, len(f.clients))
@@ -360,7 +367,9 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 const errorKinds = 50
 
 func (c *client) count(e result.Error) {
-	i := slices.IndexFunc(c.tally.Errors, func(o result.Error) bool { return o.SQLState == e.SQLState && o.Message == e.Message })
+	i := slices.IndexFunc(c.tally.Errors, func(o result.Error) bool {
+		return o.SQLState == e.SQLState && o.Message == e.Message
+	})
 	switch {
 	case i >= 0:
 		c.tally.Errors[i].Count++

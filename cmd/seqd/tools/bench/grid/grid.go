@@ -33,15 +33,20 @@ const Default = "default"
 // presets are predefined sets of parameter values, each of which answers a common tuning question.
 var presets = map[string]Axes{
 	// The benefit and cost of CACHE, with one client and with several.
-	Default: {Cache: []int64{1, 10, 100}, Clients: []int{1, 8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
+	Default: {Cache: []int64{1, 10, 100}, Clients: []int{1, 8}, Protocol: []string{result.Prepared},
+		Session: []string{"long", "reconnect:100"}},
 	// A wide range of CACHE settings, with a fixed number of clients.
-	"cache": {Cache: []int64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}, Clients: []int{8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
+	"cache": {Cache: []int64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}, Clients: []int{8},
+		Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
 	// Scaling with the number of clients, for each protocol.
-	"clients": {Cache: []int64{1}, Clients: []int{1, 2, 4, 8, 16, 32, 64}, Protocol: []string{result.Simple, result.Prepared, result.Pipelined}, Session: []string{"long"}},
+	"clients": {Cache: []int64{1}, Clients: []int{1, 2, 4, 8, 16, 32, 64},
+		Protocol: []string{result.Simple, result.Prepared, result.Pipelined}, Session: []string{"long"}},
 	// Values lost with a connection pooler and with short-lived sessions.
-	"pooler": {Cache: []int64{1, 10, 100, 1000}, Clients: []int{8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:10", "discard:10", "discard:100"}},
+	"pooler": {Cache: []int64{1, 10, 100, 1000}, Clients: []int{8}, Protocol: []string{result.Prepared},
+		Session: []string{"long", "reconnect:10", "discard:10", "discard:100"}},
 	// The cost of three nodes compared with one.
-	"cluster": {Cache: []int64{1, 100}, Clients: []int{1, 9}, Protocol: []string{result.Prepared, result.Pipelined}, Session: []string{"long"}, Nodes: []int{1, 3}},
+	"cluster": {Cache: []int64{1, 100}, Clients: []int{1, 9}, Protocol: []string{result.Prepared, result.Pipelined},
+		Session: []string{"long"}, Nodes: []int{1, 3}},
 }
 
 // Presets returns the sorted names of the presets.
@@ -124,7 +129,16 @@ func (a Axes) Points() ([]result.Point, error) {
 							return nil, err
 						}
 						for _, cache := range a.Cache {
-							list = append(list, result.Point{Cache: cache, Clients: clients, Protocol: protocol, Depth: depth, Batch: batch, Session: style, Every: every, Insert: a.Insert})
+							list = append(list, result.Point{
+								Cache:    cache,
+								Clients:  clients,
+								Protocol: protocol,
+								Depth:    depth,
+								Batch:    batch,
+								Session:  style,
+								Every:    every,
+								Insert:   a.Insert,
+							})
 						}
 					}
 				}
@@ -157,7 +171,10 @@ func (a Axes) check() error {
 		values   []int
 		min, max int
 	}{
-		{"--clients", a.Clients, 1, clientsMax}, {"--depth", a.Depth, 1, depthMax}, {"--batch", a.Batch, 1, batchMax}, {"--nodes", a.Nodes, 1, nodesMax},
+		{"--clients", a.Clients, 1, clientsMax},
+		{"--depth", a.Depth, 1, depthMax},
+		{"--batch", a.Batch, 1, batchMax},
+		{"--nodes", a.Nodes, 1, nodesMax},
 	} {
 		for _, v := range axis.values {
 			if v < axis.min || v > axis.max {
@@ -232,7 +249,8 @@ type Plan struct {
 func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Duration {
 	var sum time.Duration
 	for _, at := range points {
-		sum += time.Duration(targets) * (p.Duration + p.Warmup + sampleOverhead + time.Duration(at.Clients)*loginOverhead)
+		sum += time.Duration(targets) *
+			(p.Duration + p.Warmup + sampleOverhead + time.Duration(at.Clients)*loginOverhead)
 		if !p.Kill {
 			continue
 		}
@@ -289,7 +307,8 @@ func (p Plan) fitOpenEnded(points []result.Point, targets int, own []int) Plan {
 		one.Rounds = 1
 		all := one.Estimate(points, targets, own)
 		family := one.Estimate(points[families[main][0]:][:1], targets, own) * time.Duration(len(families[main]))
-		p.TimeLimit = max(timeLimitMin, allRounds*all, SurveyRounds*all+(mainRounds-SurveyRounds)*family).Round(time.Second)
+		p.TimeLimit = max(timeLimitMin, allRounds*all, SurveyRounds*all+(mainRounds-SurveyRounds)*family).
+			Round(time.Second)
 	}
 
 	return p

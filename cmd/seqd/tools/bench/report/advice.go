@@ -120,19 +120,28 @@ func (v *page) advice() []advice {
 			d := main[i]
 			a.Verdict = "Use " + v.cache(d, d.Choice)
 			a.Inconclusive = false
-			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.saving(d, d.Choice), v.costs(d, d.Choice), v.exceptions(d))
+			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.saving(d, d.Choice),
+				v.costs(d, d.Choice), v.exceptions(d))
 		case t.Problem != "":
-			a.Facts = []fact{{"Reason", "The target could not be measured completely."}, {"Next step", "Fix the reported error, and run the benchmark again."}}
+			a.Facts = []fact{
+				{"Reason", "The target could not be measured completely."},
+				{"Next step", "Fix the reported error, and run the benchmark again."},
+			}
 		case len(main) == 0:
-			a.Facts = []fact{{"Reason", "The run does not compare CACHE sizes."}, {"Next step", "To get a recommendation, pass --cache 1,10,100."}}
+			a.Facts = []fact{
+				{"Reason", "The run does not compare CACHE sizes."},
+				{"Next step", "To get a recommendation, pass --cache 1,10,100."},
+			}
 		case v.bounds(main[i]) != "":
 			d := main[i]
 			a.Verdict = "Use " + v.bounds(d)
 			a.Inconclusive = false
-			a.Facts = slices.Concat(v.describeBounds(d), v.saving(d, d.AtLeast), []fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
+			a.Facts = slices.Concat(v.describeBounds(d), v.saving(d, d.AtLeast),
+				[]fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
 		default:
 			d := main[i]
-			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}}, v.exceptions(d))
+			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}},
+				v.exceptions(d))
 		}
 
 		list = append(list, a)
@@ -168,7 +177,8 @@ func withInterval(g decide.Interval) string {
 func (v *page) describeGain(d decision) string {
 	most := math.Ceil(100 * (d.Headroom - 1))
 	if d.Choice == 0 {
-		measured := fmt.Sprintf("(%.0f%% confidence, measured up to %s)", 100*decide.Confidence, v.cache(d, len(d.points)-1))
+		measured := fmt.Sprintf("(%.0f%% confidence, measured up to %s)",
+			100*decide.Confidence, v.cache(d, len(d.points)-1))
 		if most <= 0 {
 			return "A larger CACHE gains nothing " + measured + "."
 		}
@@ -236,7 +246,10 @@ func (v *page) describeBounds(d decision) []fact {
 	if d.AtLeast > 0 && v.at(d.target, d.points[d.AtLeast]) != nil {
 		for _, f := range v.costs(d, d.AtLeast) {
 			first, size := utf8.DecodeRuneInString(f.Value)
-			facts = append(facts, fact{f.Name, "With " + v.cache(d, d.AtLeast) + ", " + string(unicode.ToLower(first)) + f.Value[size:]})
+			facts = append(facts, fact{
+				f.Name,
+				"With " + v.cache(d, d.AtLeast) + ", " + string(unicode.ToLower(first)) + f.Value[size:],
+			})
 		}
 	}
 
@@ -257,13 +270,15 @@ func (v *page) costs(d decision, i int) []fact {
 	for j := range v.cells {
 		o := &v.cells[j]
 		at := v.Points[o.point]
-		if o.target == d.target && at.Cache == p.Cache && at.Every > 0 && o.lost > 0 && (worst == nil || o.lost > worst.lost) {
+		if o.target == d.target && at.Cache == p.Cache && at.Every > 0 && o.lost > 0 &&
+			(worst == nil || o.lost > worst.lost) {
 			worst = o
 		}
 	}
 
 	if worst != nil {
-		lost += fmt.Sprintf(" With %s, %s of the sequence's values were lost.", sessionPhrase(v.Points[worst.point]), percent(worst.lost/(1000+worst.lost)))
+		lost += fmt.Sprintf(" With %s, %s of the sequence's values were lost.",
+			sessionPhrase(v.Points[worst.point]), percent(worst.lost/(1000+worst.lost)))
 	}
 	if known(c.perKill) {
 		lost += " A crash lost " + pluralOf(c.perKill, "value") + " on average."
@@ -315,13 +330,16 @@ func (v *page) describeDoubt(d decision) string {
 		return "Too few rounds for a confidence interval: " + whole(float64(rounds)) + " completed."
 	}
 
-	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", phrase.GroupedCount(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
+	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ",
+		phrase.GroupedCount(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
 		change(g.Ratio, math.Round), withInterval(g))
 	if d.TooSmall[0] {
-		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower or gains little, but the measurements are too noisy to choose among the others."
+		return text + "A size below " + v.cache(d, d.AtLeast) +
+			" is clearly slower or gains little, but the measurements are too noisy to choose among the others."
 	}
 
-	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile, so keep " + v.cache(d, 0) + " for now."
+	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile, so keep " +
+		v.cache(d, 0) + " for now."
 }
 
 func (v *page) nextStep(d decision) string {
@@ -347,7 +365,8 @@ const evidenceNote = "Each rate is the median over all rounds. Each gain compare
 
 // evidence returns a table of the results on which the recommendations are based.
 func (v *page) evidence() (header []string, rows [][]string) {
-	header = []string{"target", "CACHE", v.unit() + "/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}
+	header = []string{"target", "CACHE", v.unit() + "/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence),
+		"unordered", "rounds"}
 
 	for _, d := range v.mainDecisions() {
 		name := v.shortName(d.target)
@@ -364,7 +383,8 @@ func (v *page) evidence() (header []string, rows [][]string) {
 				interval = span(d.Gains[i])
 			}
 
-			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median), gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})
+			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median),
+				gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})
 			name = ""
 		}
 	}
@@ -407,7 +427,14 @@ func (v *page) gainFigure() []figure {
 			if i > 0 {
 				tip += " (" + span(g) + ")"
 			}
-			s.marks = append(s.marks, mark{x: fig.x.ticks[i].at * shift, y: g.Ratio - 1, low: g.Low - 1, high: g.High - 1, tip: tip, chosen: i == d.Choice})
+			s.marks = append(s.marks, mark{
+				x:      fig.x.ticks[i].at * shift,
+				y:      g.Ratio - 1,
+				low:    g.Low - 1,
+				high:   g.High - 1,
+				tip:    tip,
+				chosen: i == d.Choice,
+			})
 		}
 
 		fig.series = append(fig.series, s)

@@ -43,7 +43,10 @@ func swing(round int) float64 { return []float64{1.3, 1 / 1.3}[round%2] }
 // noise makes every CACHE above 1 alternately faster and slower by the given factor, the largest in the opposite phase.
 func noise(factor float64) func(*result.Run) {
 	return throughput(func(p result.Point, round int) float64 {
-		return []float64{above(p, 1, factor) / above(p, 256, factor*factor), above(p, 256, factor*factor) / above(p, 1, factor)}[round%2]
+		return []float64{
+			above(p, 1, factor) / above(p, 256, factor*factor),
+			above(p, 256, factor*factor) / above(p, 1, factor),
+		}[round%2]
 	})
 }
 
@@ -56,10 +59,19 @@ func keep(f func(result.Sample) bool) func(*result.Run) {
 // TestTargetsAreDescribed checks that a report for people says what runs at an address, and that files keep the name.
 func TestTargetsAreDescribed(t *testing.T) {
 	r := decidedRun()
-	r.Targets[0] = result.Target{Name: "127.0.0.1:5434", Kind: "seqd", Version: "PostgreSQL 15.18 (seqd)", Role: "follower"}
+	r.Targets[0] = result.Target{
+		Name:    "127.0.0.1:5434",
+		Kind:    "seqd",
+		Version: "PostgreSQL 15.18 (seqd)",
+		Role:    "follower",
+	}
 	r.Targets[1].Name = "127.0.0.1:5432"
 	text := shownBy(t, func(w io.Writer) error { return Summary(w, r, 80) })
-	for _, want := range []string{"\nseqd follower at 127.0.0.1:5434: Use", "\nPostgreSQL at 127.0.0.1:5432: Use", "\npgbouncer: "} {
+	for _, want := range []string{
+		"\nseqd follower at 127.0.0.1:5434: Use",
+		"\nPostgreSQL at 127.0.0.1:5432: Use",
+		"\npgbouncer: ",
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("want %q in:\n%s", want, text)
 		}
@@ -82,18 +94,38 @@ func TestAdvice(t *testing.T) {
 		verdict string
 		want    []string
 	}{
-		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "No values are lost when a session closes"}},
-		{"small gain", throughput(func(p result.Point, round int) float64 { return above(p, 1, 1.1*[]float64{1.06, 1 / 1.06}[round%2]) }), "Use CACHE 1",
-			[]string{"CACHE 4, measured +10%", "gains at most 17%", "a client waits 80.0 µs for each value, and CACHE 4 saves it about 7.27 µs", "inserts gain less"}},
-		{"larger is slower", throughput(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
+		{"flat", noise(1.035), "Use CACHE 1",
+			[]string{"A larger CACHE gains at most 4%", "No values are lost when a session closes"}},
+		{"small gain", throughput(func(p result.Point, round int) float64 {
+			return above(p, 1, 1.1*[]float64{1.06, 1 / 1.06}[round%2])
+		}), "Use CACHE 1",
+			[]string{
+				"CACHE 4, measured +10%",
+				"gains at most 17%",
+				"a client waits 80.0 µs for each value, and CACHE 4 saves it about 7.27 µs",
+				"inserts gain less",
+			}},
+		{"larger is slower", throughput(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }),
+			"Use CACHE 1", []string{"gains nothing"}},
 		{"keeps rising", throughput(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
-			[]string{"+102,300% throughput over CACHE 1", "may be faster still", "Up to 1,023 each time", "were returned out of order"}},
-		{"extreme ratio", throughput(func(p result.Point, _ int) float64 { return max(2e-5, 9e13*float64(2-p.Cache)) }), "Use CACHE 1", []string{"gains nothing"}},
-		{"depends on the workload", throughput(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }), "Use CACHE 16",
+			[]string{
+				"+102,300% throughput over CACHE 1",
+				"may be faster still",
+				"Up to 1,023 each time",
+				"were returned out of order",
+			}},
+		{"extreme ratio", throughput(func(p result.Point, _ int) float64 { return max(2e-5, 9e13*float64(2-p.Cache)) }),
+			"Use CACHE 1", []string{"gains nothing"}},
+		{"depends on the workload",
+			throughput(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }),
+			"Use CACHE 16",
 			[]string{"With 1 client, DISCARD ALL every 100 statements on average, use CACHE 1."}},
-		{"only a lower bound", throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
-			"Use at least CACHE 4", []string{"A size below CACHE 4 is clearly slower", "With CACHE 4, up to 3 each time", "--time-limit"}},
-		{"only an upper bound", throughput(func(p result.Point, round int) float64 { return above(p, 1, swing(round)) }),
+		{"only a lower bound",
+			throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
+			"Use at least CACHE 4",
+			[]string{"A size below CACHE 4 is clearly slower", "With CACHE 4, up to 3 each time", "--time-limit"}},
+		{"only an upper bound",
+			throughput(func(p result.Point, round int) float64 { return above(p, 1, swing(round)) }),
 			"Use at most CACHE 4", []string{"too noisy", "A size above CACHE 4 gains at most another 25%"}},
 		{"both bounds", throughput(func(p result.Point, round int) float64 {
 			return above(p, 1, 3) * above(p, 4, swing(round)) * above(p, 16, swing(round))
@@ -101,12 +133,14 @@ func TestAdvice(t *testing.T) {
 			"Use CACHE 4 to 64", []string{"clearly slower", "A size above CACHE 64"}},
 		{"noise", noise(1.3), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
 		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
-		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive", []string{"5 completed", "About 15 rounds"}},
+		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive",
+			[]string{"5 completed", "About 15 rounds"}},
 		{"fixed rounds", func(r *result.Run) {
 			noise(1.3)(r)
 			r.Command = []string{"--rounds=22"}
 		}, "Inconclusive", []string{"Omit --rounds"}},
-		{"interrupted", func(r *result.Run) { r.Samples, r.Interrupted = nil, true }, "Inconclusive", []string{"let it finish"}},
+		{"interrupted", func(r *result.Run) { r.Samples, r.Interrupted = nil, true },
+			"Inconclusive", []string{"let it finish"}},
 		{"one size", func(r *result.Run) {
 			keep(func(s result.Sample) bool { return s.Point == 0 })(r)
 			r.Points = r.Points[:1]
@@ -144,7 +178,9 @@ func TestInsertReport(t *testing.T) {
 		"Recommendation for inserts, 8 clients": func(w io.Writer) error { return Summary(w, r, 80) },
 		",insert\n":                             func(w io.Writer) error { return CSV(w, r) },
 		"BenchmarkInsert/":                      func(w io.Writer) error { return Benchstat(w, r) },
-		"There is nothing to compare":           func(w io.Writer) error { return Compare(w, Named{"a", r}, Named{"b", decidedRun()}, 80) },
+		"There is nothing to compare": func(w io.Writer) error {
+			return Compare(w, Named{"a", r}, Named{"b", decidedRun()}, 80)
+		},
 	} {
 		if got := shownBy(t, write); !strings.Contains(got, want) || strings.Contains(got, "--workload insert") {
 			t.Errorf("want %q, and no advice to measure inserts, in:\n%.3000s", want, got)
@@ -194,7 +230,9 @@ func TestControlCharacters(t *testing.T) {
 }
 
 func TestCSVFormulas(t *testing.T) {
-	for text, want := range map[string]string{"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@a": "'@a", " =1": "' =1", "\t=1": `\t=1`, "a=1": "a=1"} {
+	for text, want := range map[string]string{
+		"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@a": "'@a", " =1": "' =1", "\t=1": `\t=1`, "a=1": "a=1",
+	} {
 		r := syntheticRounds(1)
 		r.Targets[0].Name = text
 		r.Targets[0].Kind = text
@@ -202,7 +240,8 @@ func TestCSVFormulas(t *testing.T) {
 		r.Points[0].Protocol = text
 		r.Points[0].Session = text
 
-		rows, err := csv.NewReader(strings.NewReader(shownBy(t, func(w io.Writer) error { return CSV(w, r) }))).ReadAll()
+		rows, err := csv.NewReader(strings.NewReader(shownBy(t,
+			func(w io.Writer) error { return CSV(w, r) }))).ReadAll()
 		if err != nil {
 			t.Fatal(err)
 		}

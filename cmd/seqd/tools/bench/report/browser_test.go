@@ -108,7 +108,8 @@ func check(t *testing.T, name string, got seen) {
 		t.Errorf("%s: the page is %.0f pixels too wide", name, got.Overflow)
 	}
 	if got.Plots != 21 || got.Unfolded != 1 || got.Nameless > 0 || len(got.Small) > 0 || len(got.Twice) > 0 {
-		t.Errorf("%s: %d plots, %d unfolded, %d without a name; too small: %q; ids twice: %q", name, got.Plots, got.Unfolded, got.Nameless, got.Small, got.Twice)
+		t.Errorf("%s: %d plots, %d unfolded, %d without a name; too small: %q; ids twice: %q",
+			name, got.Plots, got.Unfolded, got.Nameless, got.Small, got.Twice)
 	}
 	if got.Smallest < 8 {
 		t.Errorf("%s: the smallest text is %.1f pixels, want at least 8", name, got.Smallest)

@@ -52,11 +52,17 @@ func (v *page) groups() []group {
 	first := v.firstName()
 	targets := len(v.Targets)
 	rate := []column{
-		numeric(v.unit()+"/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),
-		numeric("±", "largest deviation of any round's throughput from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
+		numeric(v.unit()+"/s", "median throughput over all rounds", whole, func(c *cell) float64 {
+			return c.rate.median
+		}),
+		numeric("±", "largest deviation of any round's throughput from the median", percent, func(c *cell) float64 {
+			return c.rate.spread()
+		}),
 	}
 	if targets > 1 {
-		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence), or ? if there were too few rounds to trust it", func(c *cell) relative { return c.ratio }))
+		rate = append(rate, ratioColumn("throughput relative to "+first+
+			", compared round by round, with its margin of error (95% confidence), or ? if there were too few rounds to trust it",
+			func(c *cell) relative { return c.ratio }))
 	}
 
 	cost := []column{
@@ -67,7 +73,8 @@ func (v *page) groups() []group {
 	}
 
 	cost = append(cost,
-		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 "+v.unit(), digits, func(c *cell) float64 { return c.records }),
+		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 "+v.unit(),
+			digits, func(c *cell) float64 { return c.records }),
 		numeric("sync/1k", "log flushes (fsync) per 1000 "+v.unit(), digits, func(c *cell) float64 { return c.syncs }),
 	)
 
@@ -75,14 +82,20 @@ func (v *page) groups() []group {
 		{"Throughput", rate},
 		{"Server cost", cost},
 		{"Statement latency", []column{
-			quantile("p50", 0.5), quantile("p90", 0.9), quantile("p99", 0.99), quantile("p99.9", 0.999), quantile("max", 1)}},
+			quantile("p50", 0.5), quantile("p90", 0.9), quantile("p99", 0.99),
+			quantile("p99.9", 0.999), quantile("max", 1)}},
 		{"Lost values, ordering and errors", []column{
-			numeric("lost/1k", "cached values lost to disconnects and DISCARD ALL, per 1000 values received", digits, func(c *cell) float64 { return c.lost }),
+			numeric("lost/1k", "cached values lost to disconnects and DISCARD ALL, per 1000 values received",
+				digits, func(c *cell) float64 { return c.lost }),
 			numeric("/end", "values lost per disconnect", digits, func(c *cell) float64 { return c.perEnd }),
 			numeric("/DISCARD", "values lost per DISCARD ALL", digits, func(c *cell) float64 { return c.perDiscard }),
-			numeric("/kill", "values lost when the server was killed (kill -9) under this load", digits, func(c *cell) float64 { return c.perKill }),
-			numeric("unordered", "percentage of values returned out of order (a larger value had already been returned when the request was sent)", percent, func(c *cell) float64 { return c.outOfOrder }),
-			{"errors", "", func(c *cell) string { return whole(float64(c.failures)) }, func(*cell) bool { return true }}}},
+			numeric("/kill", "values lost when the server was killed (kill -9) under this load",
+				digits, func(c *cell) float64 { return c.perKill }),
+			numeric("unordered", "percentage of values returned out of order (a larger value had already been returned when the request was sent)",
+				percent, func(c *cell) float64 { return c.outOfOrder }),
+			{"errors", "", func(c *cell) string { return whole(float64(c.failures)) },
+				func(*cell) bool { return true }},
+		}},
 	}
 }
 

@@ -109,7 +109,8 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 	if f.threshold != 0 {
 		put(percent(f.threshold)+" gain", func(from, to, y vg.Length) { c.StrokeLine2(thresholdLine, from, y, to, y) })
 	}
-	if slices.ContainsFunc(f.series, func(s series) bool { return slices.ContainsFunc(s.marks, func(m mark) bool { return m.chosen }) }) {
+	if slices.ContainsFunc(f.series,
+		func(s series) bool { return slices.ContainsFunc(s.marks, func(m mark) bool { return m.chosen }) }) {
 		put("recommended", func(from, to, y vg.Length) { ring(&c, vg.Point{X: (from + to) / 2, Y: y}) })
 	}
 
@@ -153,7 +154,10 @@ func newPlot(f figure) *plot.Plot {
 
 	xlow, xhigh, ylow, yhigh := f.extent()
 	if f.threshold != 0 {
-		p.Add(&plotter.Line{XYs: plotter.XYs{{X: xlow, Y: f.threshold}, {X: xhigh, Y: f.threshold}}, LineStyle: thresholdLine})
+		p.Add(&plotter.Line{
+			XYs:       plotter.XYs{{X: xlow, Y: f.threshold}, {X: xhigh, Y: f.threshold}},
+			LineStyle: thresholdLine,
+		})
 		yhigh = max(yhigh, f.threshold)
 	}
 

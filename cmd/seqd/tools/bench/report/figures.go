@@ -79,23 +79,46 @@ func (v *page) sections() []section {
 	}
 
 	for _, x := range []axis{clientsAxis, batchAxis, protocolAxis, sessionAxis} {
-		list = append(list, section{x.id, "Throughput by " + axisNames[x.id],
-			"Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.", v.along(x, v.throughputAlong(x))})
+		list = append(list, section{
+			x.id,
+			"Throughput by " + axisNames[x.id],
+			"Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.",
+			v.along(x, v.throughputAlong(x)),
+		})
 	}
 
 	if len(v.axes.varying) == 0 && len(v.cells) > 0 {
-		list = append(list, section{"targets", "Throughput", "Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.", v.throughputByTarget()})
+		list = append(list, section{
+			"targets",
+			"Throughput",
+			"Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.",
+			v.throughputByTarget(),
+		})
 	}
 
 	list = append(list,
-		section{"latency", "Latency",
-			"Statement latency by percentile, over all rounds. A percentile above the median is shown only if at least ten statements were slower than that percentile.", v.latencies()},
-		section{"cpu", "Server CPU time", "User and system CPU time of all server processes.", v.alongCache(v.cpuAlongCache)})
+		section{
+			"latency",
+			"Latency",
+			"Statement latency by percentile, over all rounds. A percentile above the median is shown only if at least ten statements were slower than that percentile.",
+			v.latencies(),
+		},
+		section{
+			"cpu",
+			"Server CPU time",
+			"User and system CPU time of all server processes.",
+			v.alongCache(v.cpuAlongCache),
+		})
 
 	return slices.DeleteFunc(list, func(s section) bool { return len(s.figures) == 0 })
 }
 
-var axisNames = map[string]string{"clients": "clients", "batch": "values per statement", "protocol": "protocol", "session": "session style"}
+var axisNames = map[string]string{
+	"clients":  "clients",
+	"batch":    "values per statement",
+	"protocol": "protocol",
+	"session":  "session style",
+}
 
 // alongCache returns one figure for each set of workloads that differ only in CACHE.
 func (v *page) alongCache(f func(family) figure) []figure { return v.along(cacheAxis, f) }
@@ -249,11 +272,13 @@ func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
 
 func (v *page) lossAlongCache(f family) figure {
 	return figure{
-		id:     "loss",
-		title:  "Values lost vs. CACHE",
-		x:      v.cacheScale(f),
-		y:      scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short},
-		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value")) }),
+		id:    "loss",
+		title: "Values lost vs. CACHE",
+		x:     v.cacheScale(f),
+		y:     scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short},
+		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
+			return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value"))
+		}),
 	}
 }
 
@@ -283,7 +308,11 @@ func (v *page) cpuAlongCache(f family) figure {
 
 func (v *page) throughputAlong(x axis) func(family) figure {
 	return func(f family) figure {
-		fig := figure{id: x.id, title: "Throughput by " + axisNames[x.id], x: scale{label: axisNames[x.id], form: categorical}}
+		fig := figure{
+			id:    x.id,
+			title: "Throughput by " + axisNames[x.id],
+			x:     scale{label: axisNames[x.id], form: categorical},
+		}
 		if x.number != nil {
 			fig.x.form = logarithmic
 		}
@@ -295,7 +324,9 @@ func (v *page) throughputAlong(x axis) func(family) figure {
 			}
 		}
 
-		fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) { return v.rateMark(c, fig.x.ticks[i].at), true })
+		fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) {
+			return v.rateMark(c, fig.x.ticks[i].at), true
+		})
 		fig.y = v.rates(fig.series)
 		return fig
 	}
@@ -304,7 +335,12 @@ func (v *page) throughputAlong(x axis) func(family) figure {
 // throughputByTarget returns the throughput figure for a run that has only one workload. The figure has one data
 // point per server.
 func (v *page) throughputByTarget() []figure {
-	fig := figure{id: "targets", title: "Throughput", subtitle: describe(v.Points[0], v.axes.fixed), x: scale{form: categorical}}
+	fig := figure{
+		id:       "targets",
+		title:    "Throughput",
+		subtitle: describe(v.Points[0], v.axes.fixed),
+		x:        scale{form: categorical},
+	}
 	for i := range v.cells {
 		c := &v.cells[i]
 		fig.x.ticks = append(fig.x.ticks, tick{float64(i), v.Targets[c.target].Name})

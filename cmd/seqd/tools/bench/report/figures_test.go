@@ -47,7 +47,8 @@ func TestTradeOff(t *testing.T) {
 	v := newPage(decidedRun())
 	f := v.families(cacheAxis)[1] // eight clients
 	fig := v.tradeOff(f)
-	if len(fig.series) != 4 || len(fig.series[1].marks) != 6 || len(fig.series[2].marks) != 3 || len(fig.series[3].marks) != 0 {
+	if len(fig.series) != 4 || len(fig.series[1].marks) != 6 || len(fig.series[2].marks) != 3 ||
+		len(fig.series[3].marks) != 0 {
 		t.Fatalf("%+v", fig.series)
 	}
 
@@ -243,7 +244,8 @@ func TestImages(t *testing.T) {
 		err = nil
 		for _, p := range hues[:1] {
 			s := string(i.Bytes)
-			if strings.Contains(s, ":"+hexOf(p.light)+`"`) || !strings.Contains(s, "var("+p.variable) || !strings.Contains(s, p.variable+":"+hexOf(p.dark)) {
+			if strings.Contains(s, ":"+hexOf(p.light)+`"`) || !strings.Contains(s, "var("+p.variable) ||
+				!strings.Contains(s, p.variable+":"+hexOf(p.dark)) {
 				t.Errorf("%s does not follow the theme", i.Name)
 			}
 		}

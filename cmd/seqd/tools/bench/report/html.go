@@ -105,7 +105,12 @@ func HTML(w io.Writer, r *result.Run) error {
 	for _, s := range v.sections() {
 		section := pageSection{ID: s.id, Title: s.title, About: s.about}
 		for _, f := range s.figures {
-			section.Figures = append(section.Figures, pageFigure{f.id, f.title, f.subtitle, template.HTML(f.svg(false))})
+			section.Figures = append(section.Figures, pageFigure{
+				f.id,
+				f.title,
+				f.subtitle,
+				template.HTML(f.svg(false)),
+			})
 		}
 
 		if s.id == gainSection {
@@ -122,7 +127,8 @@ func (v *page) how() []fact {
 	s := v.Settings
 	m := v.Machine
 	list := []fact{{"Machine", v.machine()}}
-	measured := fmt.Sprintf("%s of %s s per target and workload, alternating between targets", v.rounds(), brief(s.SecondsPerCell))
+	measured := fmt.Sprintf("%s of %s s per target and workload, alternating between targets",
+		v.rounds(), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {
 		measured += fmt.Sprintf(", each after %s s of warm-up", brief(s.WarmupSeconds))
 	}
@@ -141,7 +147,11 @@ func (v *page) how() []fact {
 			for _, x := range v.axes.varying {
 				names = append(names, x.header)
 			}
-			list = append(list, fact{"Varied parameters", fmt.Sprintf("%s (%s)", strings.Join(names, ", "), phrase.GroupedCount(int64(len(v.Points)), "workload"))})
+			list = append(list, fact{
+				"Varied parameters",
+				fmt.Sprintf("%s (%s)",
+					strings.Join(names, ", "), phrase.GroupedCount(int64(len(v.Points)), "workload")),
+			})
 		}
 	}
 
@@ -151,7 +161,13 @@ func (v *page) how() []fact {
 func (v *page) pageTargets() []pageTarget {
 	var list []pageTarget
 	for i, t := range v.Targets {
-		list = append(list, pageTarget{t.Name, describeTarget(t), t.Problem, i == 0 && len(v.Targets) > 1, template.HTML(sampleSVG(i))})
+		list = append(list, pageTarget{
+			t.Name,
+			describeTarget(t),
+			t.Problem,
+			i == 0 && len(v.Targets) > 1,
+			template.HTML(sampleSVG(i)),
+		})
 	}
 	return list
 }

@@ -62,7 +62,8 @@ func Images(r *result.Run, format string) ([]Image, error) {
 }
 
 func (f figure) png() ([]byte, error) {
-	c := vgimg.NewWith(vgimg.UseWH(figureWidth, figureHeight+40), vgimg.UseDPI(pixelsPerInch), vgimg.UseBackgroundColor(background.light))
+	c := vgimg.NewWith(vgimg.UseWH(figureWidth, figureHeight+40), vgimg.UseDPI(pixelsPerInch),
+		vgimg.UseBackgroundColor(background.light))
 	drawFigure(draw.New(c), f, true)
 	var b bytes.Buffer
 	_, err := vgimg.PngCanvas{Canvas: c}.WriteTo(&b)
@@ -82,10 +83,12 @@ func (f figure) svg(alone bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %g %g" role="img" aria-labelledby="%s-title %s-desc" font-family="%s">`,
 		figureWidth.Points(), height.Points(), f.id, f.id, fonts)
-	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`, f.id, html.EscapeString(f.fullTitle()), f.id, html.EscapeString(f.altText()))
+	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`,
+		f.id, html.EscapeString(f.fullTitle()), f.id, html.EscapeString(f.altText()))
 
 	if alone {
-		fmt.Fprintf(&b, `<style>svg{%s}@media (prefers-color-scheme:dark){svg{%s}}</style>`, variables(false), variables(true))
+		fmt.Fprintf(&b, `<style>svg{%s}@media (prefers-color-scheme:dark){svg{%s}}</style>`,
+			variables(false), variables(true))
 		fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="var(%s)"/>`, background.variable)
 	}
 
@@ -133,7 +136,8 @@ const fonts = "Liberation Sans,Arimo,Arial,Helvetica,sans-serif"
 
 // stripFonts removes the font attributes that gonum repeats on every text element.
 var stripFonts = strings.NewReplacer(
-	"font-family:Liberation Sans;", "", "font-variant:normal;", "", "font-style:normal;", "", "font-weight:normal;", "", "font-style:normal", "")
+	"font-family:Liberation Sans;", "", "font-variant:normal;", "", "font-style:normal;", "",
+	"font-weight:normal;", "", "font-style:normal", "")
 
 func (f figure) fullTitle() string {
 	if f.subtitle == "" {

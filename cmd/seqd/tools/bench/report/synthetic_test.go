@@ -31,11 +31,13 @@ func syntheticRounds(rounds int) *result.Run {
 			Go:          "go1.26",
 		},
 		Targets: []result.Target{
-			{Name: "seqd", DSN: "host=127.0.0.1 port=40001", Kind: "seqd", Version: "PostgreSQL 15.18 (seqd)", Local: true, Own: true, Nodes: 1},
+			{Name: "seqd", DSN: "host=127.0.0.1 port=40001", Kind: "seqd", Version: "PostgreSQL 15.18 (seqd)",
+				Local: true, Own: true, Nodes: 1},
 			{Name: "postgres", DSN: "host=127.0.0.1 port=5432", Kind: "PostgreSQL", Version: "15.18", Local: true,
 				LogUnknown: "the role may not read pg_stat_wal"},
 			{Name: "pgbouncer", DSN: "host=127.0.0.1 port=6432", Kind: "PostgreSQL", Version: "15.18", Local: true,
-				CPUUnknown: "its process is not known", LogUnknown: "behind a pooler", Problem: "the server closed the connection"},
+				CPUUnknown: "its process is not known", LogUnknown: "behind a pooler",
+				Problem: "the server closed the connection"},
 			{Name: "far", DSN: "host=127.0.0.9 port=1", Problem: "connect to 127.0.0.9:1: connection refused"},
 		},
 	}
@@ -126,8 +128,10 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	s.OutOfOrder = int64(float64(s.Values) * min(float64(at.Clients-1)*float64(at.Cache-1)/4e4, 0.5))
 
 	if target == 2 && round == 3 && point == 8 {
-		s.Errors = []result.Error{{SQLState: "57P01", Message: "terminating connection due to administrator command", Count: 7},
-			{Message: "unexpected EOF", Count: 1}}
+		s.Errors = []result.Error{
+			{SQLState: "57P01", Message: "terminating connection due to administrator command", Count: 7},
+			{Message: "unexpected EOF", Count: 1},
+		}
 	}
 
 	return s

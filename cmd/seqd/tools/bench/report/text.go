@@ -21,7 +21,8 @@ func (v *page) firstName() string {
 // about returns the report's header lines, which describe the settings, the machine and the targets.
 func (v *page) about() []string {
 	s := v.Settings
-	how := fmt.Sprintf("seqd bench %s, %s: %s of %s s per target and workload", v.Seqd, v.Started.UTC().Format("2006-01-02 15:04 MST"),
+	how := fmt.Sprintf("seqd bench %s, %s: %s of %s s per target and workload",
+		v.Seqd, v.Started.UTC().Format("2006-01-02 15:04 MST"),
 		v.rounds(), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {
 		how += fmt.Sprintf(" after %s s of warm-up", brief(s.WarmupSeconds))
@@ -146,12 +147,14 @@ func (v *page) notes() []string {
 	if v.Interrupted {
 		list = append(list, "The run was interrupted, so some rounds or workloads are missing.")
 	} else if n := v.unmeasuredWorkloads(); n > 0 {
-		list = append(list, fmt.Sprintf("The run ended before %s could be measured.", phrase.GroupedCount(int64(n), "workload")))
+		list = append(list, fmt.Sprintf("The run ended before %s could be measured.",
+			phrase.GroupedCount(int64(n), "workload")))
 	}
 
 	for t, target := range v.Targets {
 		if target.Problem != "" {
-			list = append(list, fmt.Sprintf("%s failed: %s. %s", target.Name, strings.TrimSuffix(target.Problem, "."), v.describeKept(t)))
+			list = append(list, fmt.Sprintf("%s failed: %s. %s",
+				target.Name, strings.TrimSuffix(target.Problem, "."), v.describeKept(t)))
 		}
 	}
 
@@ -163,7 +166,8 @@ func (v *page) notes() []string {
 			list = append(list, fmt.Sprintf("%s: CPU time not measured (%s).", target.Name, target.CPUUnknown))
 		}
 		if target.LogUnknown != "" {
-			list = append(list, fmt.Sprintf("%s: log records and flushes not measured (%s).", target.Name, target.LogUnknown))
+			list = append(list, fmt.Sprintf("%s: log records and flushes not measured (%s).",
+				target.Name, target.LogUnknown))
 		}
 	}
 
@@ -174,7 +178,8 @@ func (v *page) notes() []string {
 			where += ", " + describe(v.Points[c.point], v.axes.varying)
 		}
 		for _, e := range c.errors {
-			list = append(list, fmt.Sprintf("%s: %s: %s", where, phrase.GroupedCount(e.Count, "error"), strings.TrimSpace(e.SQLState+" "+e.Message)))
+			list = append(list, fmt.Sprintf("%s: %s: %s",
+				where, phrase.GroupedCount(e.Count, "error"), strings.TrimSpace(e.SQLState+" "+e.Message)))
 		}
 	}
 

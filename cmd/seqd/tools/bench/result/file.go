@@ -71,7 +71,8 @@ func Read(in io.Reader) (*Run, error) {
 	case head.Format == nil || *head.Format < 1:
 		return nil, errors.New("not a seqd bench result file: no format number")
 	case *head.Format > Format:
-		return nil, fmt.Errorf("%w: the file has format version %d, but this release supports only versions up to %d", ErrNewer, *head.Format, Format)
+		return nil, fmt.Errorf("%w: the file has format version %d, but this release supports only versions up to %d",
+			ErrNewer, *head.Format, Format)
 	}
 
 	r := &Run{}
@@ -110,9 +111,11 @@ func (r *Run) check() error {
 		c := cell{s.Target, s.Point, s.Round}
 		switch {
 		case s.Target < 0 || s.Target >= len(r.Targets), s.Point < 0 || s.Point >= len(r.Points), s.Round < 1:
-			return fmt.Errorf("measurement %d refers to target %d, workload %d and round %d, but one of them does not exist", i, s.Target, s.Point, s.Round)
+			return fmt.Errorf("measurement %d refers to target %d, workload %d and round %d, but one of them does not exist",
+				i, s.Target, s.Point, s.Round)
 		case seen[c]:
-			return fmt.Errorf("measurement %d is a duplicate: target %d, workload %d, round %d was already measured", i, s.Target, s.Point, s.Round)
+			return fmt.Errorf("measurement %d is a duplicate: target %d, workload %d, round %d was already measured",
+				i, s.Target, s.Point, s.Round)
 		case s.Latency == nil || s.Latency.Histogram == nil:
 			return fmt.Errorf("measurement %d has no latency histogram", i)
 		case s.Values < 0 || s.Drawn < s.Values || s.Statements < 0 || !(s.Seconds >= 0):

@@ -43,7 +43,16 @@ func full() *Run {
 			LogUnknown: "b",
 			Problem:    "c",
 		}},
-		Points: []Point{{Cache: 10, Clients: 2, Protocol: Pipelined, Depth: 50, Batch: 7, Session: Discard, Every: 100, Insert: true}},
+		Points: []Point{{
+			Cache:    10,
+			Clients:  2,
+			Protocol: Pipelined,
+			Depth:    50,
+			Batch:    7,
+			Session:  Discard,
+			Every:    100,
+			Insert:   true,
+		}},
 		Samples: []Sample{{
 			Round:            1,
 			Values:           11,
@@ -98,7 +107,8 @@ func TestEveryFieldRoundTrips(t *testing.T) {
 	}
 
 	a, b := want.Samples[0].Latency, got.Samples[0].Latency
-	if !a.Equals(b.Histogram) || b.TotalCount() != 11 || b.Quantile(0.5) < 3*time.Microsecond || b.Slowest() < 20*time.Millisecond {
+	if !a.Equals(b.Histogram) || b.TotalCount() != 11 || b.Quantile(0.5) < 3*time.Microsecond ||
+		b.Slowest() < 20*time.Millisecond {
 		t.Errorf("latency: %v %v", b.Quantile(0.5), b.Slowest())
 	}
 
@@ -123,7 +133,8 @@ func TestOldestFormatIsWritten(t *testing.T) {
 		}
 
 		text := written.String()
-		if r.Format != format || strings.Contains(text, `"role"`) != (tt.role != "") || strings.Contains(text, `"insert"`) != tt.insert {
+		if r.Format != format || strings.Contains(text, `"role"`) != (tt.role != "") ||
+			strings.Contains(text, `"insert"`) != tt.insert {
 			t.Errorf("%+v: want format %d in:\n%s", tt, format, text)
 		}
 	}
@@ -209,7 +220,15 @@ func TestRecordBounds(t *testing.T) {
 func TestPointString(t *testing.T) {
 	for want, p := range map[string]Point{
 		"cache 1, 1 client, simple": {Cache: 1, Clients: 1, Protocol: Simple, Depth: 1, Batch: 1, Session: Long},
-		"cache 20, 8 clients, pipelined (depth 50), 3 values per statement, discard every 7": {Cache: 20, Clients: 8, Protocol: Pipelined, Depth: 50, Batch: 3, Session: Discard, Every: 7},
+		"cache 20, 8 clients, pipelined (depth 50), 3 values per statement, discard every 7": {
+			Cache:    20,
+			Clients:  8,
+			Protocol: Pipelined,
+			Depth:    50,
+			Batch:    3,
+			Session:  Discard,
+			Every:    7,
+		},
 	} {
 		if p.String() != want {
 			t.Errorf("%s, want %s", p, want)

@@ -131,7 +131,8 @@ func freePort(chosen string) (addr string, err error) {
 }
 
 func (s *Servers) start(ctx context.Context, n *node) error {
-	args := []string{"serve", "--listen", n.sql, "--data-dir", filepath.Join(s.dir, n.name), "--node-id", n.name, "--log-level", "warn"}
+	args := []string{"serve", "--listen", n.sql, "--data-dir", filepath.Join(s.dir, n.name),
+		"--node-id", n.name, "--log-level", "warn"}
 	if n.peer == "" {
 		args = append(args, "--cluster-listen", "off")
 	} else {

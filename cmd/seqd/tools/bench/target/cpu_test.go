@@ -24,9 +24,12 @@ func fakeProc(t *testing.T) *cpuReader {
 		}
 	}
 
-	for _, p := range []struct{ pid, parent, utime, socket int }{{10, 1, 100, 555}, {11, 10, 200, 555}, {12, 10, 300, 0}, {13, 12, 400, 555}, {20, 1, 5000, 777}} {
+	for _, p := range []struct{ pid, parent, utime, socket int }{
+		{10, 1, 100, 555}, {11, 10, 200, 555}, {12, 10, 300, 0}, {13, 12, 400, 555}, {20, 1, 5000, 777},
+	} {
 		pid := strconv.Itoa(p.pid)
-		write(pid+"/stat", pid+" (a b) c) S "+strconv.Itoa(p.parent)+" 0 0 0 0 0 0 0 0 0 "+strconv.Itoa(p.utime)+" 10 20 30 20 0")
+		write(pid+"/stat",
+			pid+" (a b) c) S "+strconv.Itoa(p.parent)+" 0 0 0 0 0 0 0 0 0 "+strconv.Itoa(p.utime)+" 10 20 30 20 0")
 		if err := os.MkdirAll(filepath.Join(dir, pid, "fd"), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +76,14 @@ func TestListener(t *testing.T) {
 		host string
 		port int
 		want int
-	}{{"127.0.0.1", 0x1538, 10}, {"localhost", 0x1539, 20}, {"127.0.0.1", 0x1539, 20}, {"/run/pg", 5432, 10}, {"/run/pg", 5433, 0}, {"127.0.0.1", 1, 0}} {
+	}{
+		{"127.0.0.1", 0x1538, 10},
+		{"localhost", 0x1539, 20},
+		{"127.0.0.1", 0x1539, 20},
+		{"/run/pg", 5432, 10},
+		{"/run/pg", 5433, 0},
+		{"127.0.0.1", 1, 0},
+	} {
 		if got, err := m.listener(tt.host, tt.port); got != tt.want || (err != nil) != (tt.want == 0) {
 			t.Errorf("%s:%d: process %d, %v; want %d", tt.host, tt.port, got, err, tt.want)
 		}
@@ -82,11 +92,17 @@ func TestListener(t *testing.T) {
 
 func TestKinds(t *testing.T) {
 	for text, want := range map[string][2]string{
-		"PostgreSQL 15.18 (Debian 15.18-0+deb12u1) on x86_64-pc-linux-gnu, compiled by gcc": {"PostgreSQL", "15.18 (Debian 15.18-0+deb12u1)"},
-		"PostgreSQL 15.18 (seqd)":                                                {"seqd", "PostgreSQL 15.18 (seqd)"},
-		"CockroachDB CCL v23.1.0 (x86_64-pc-linux-gnu, built 2023)":              {"CockroachDB", "CockroachDB CCL v23.1.0"},
-		"PostgreSQL 11.2-YB-2.19.0.0-b0 on x86_64-pc-linux-gnu, compiled by gcc": {"YugabyteDB", "PostgreSQL 11.2-YB-2.19.0.0-b0"},
-		"Something 1, else":                                                      {"Something 1", "Something 1, else"},
+		"PostgreSQL 15.18 (Debian 15.18-0+deb12u1) on x86_64-pc-linux-gnu, compiled by gcc": {
+			"PostgreSQL", "15.18 (Debian 15.18-0+deb12u1)",
+		},
+		"PostgreSQL 15.18 (seqd)": {"seqd", "PostgreSQL 15.18 (seqd)"},
+		"CockroachDB CCL v23.1.0 (x86_64-pc-linux-gnu, built 2023)": {
+			"CockroachDB", "CockroachDB CCL v23.1.0",
+		},
+		"PostgreSQL 11.2-YB-2.19.0.0-b0 on x86_64-pc-linux-gnu, compiled by gcc": {
+			"YugabyteDB", "PostgreSQL 11.2-YB-2.19.0.0-b0",
+		},
+		"Something 1, else": {"Something 1", "Something 1, else"},
 	} {
 		if kind, version := kindOf(text); kind != want[0] || version != want[1] {
 			t.Errorf("%s: %q %q", text, kind, version)

@@ -45,7 +45,8 @@ func ParseDSN(text string) (DSN, error) {
 		if shown == "" {
 			shown = "target"
 		}
-		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pgsql.Printable(err.Error()))
+		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s",
+			shown, pgsql.Printable(err.Error()))
 	}
 
 	d.Shown = d.Params.Show(d.Params.Hosts[0])

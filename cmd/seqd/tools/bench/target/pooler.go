@@ -80,7 +80,8 @@ const probes = 10
 func (t *Target) managesStatements(ctx context.Context) (bool, error) {
 	name := t.schema
 	pipeline := t.admin.StartPipeline(ctx)
-	pipeline.SendPrepare(name, "SELECT FROM pg_catalog.pg_prepared_statements WHERE name OPERATOR(pg_catalog.=) '"+name+"'", nil)
+	pipeline.SendPrepare(name,
+		"SELECT FROM pg_catalog.pg_prepared_statements WHERE name OPERATOR(pg_catalog.=) '"+name+"'", nil)
 	pipeline.SendQueryPrepared(name, nil, nil, nil)
 	pipeline.SendDeallocate(name)
 

@@ -22,7 +22,8 @@ func TestReadableConnectionError(t *testing.T) {
 	}
 
 	got := readable(err, connstring.Shown{}).Error()
-	if !strings.HasPrefix(got, "cannot connect: dial tcp 127.0.0.1:") || strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
+	if !strings.HasPrefix(got, "cannot connect: dial tcp 127.0.0.1:") ||
+		strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
 		t.Error(got)
 	}
 }
@@ -34,7 +35,8 @@ func TestReadableTimeout(t *testing.T) {
 	}
 	defer l.Close()
 
-	_, err = pgconn.Connect(context.Background(), "host=127.0.0.1 user=u connect_timeout=1 port="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
+	_, err = pgconn.Connect(context.Background(),
+		"host=127.0.0.1 user=u connect_timeout=1 port="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
 	if err == nil {
 		t.Fatal("the connection succeeded, want a timeout")
 	}

@@ -11,7 +11,8 @@ func TableOf(sequence string) string { return sequence + "_rows" }
 
 // NewTable creates the table of a sequence that NewSequence has created. DropSequence and Close drop it.
 func (t *Target) NewTable(ctx context.Context, sequence string) error {
-	made, err := t.create(ctx, fmt.Sprintf("CREATE TABLE %s (id bigint PRIMARY KEY DEFAULT pg_catalog.nextval('%s'), payload pg_catalog.text NOT NULL)",
+	made, err := t.create(ctx, fmt.Sprintf(
+		"CREATE TABLE %s (id bigint PRIMARY KEY DEFAULT pg_catalog.nextval('%s'), payload pg_catalog.text NOT NULL)",
 		TableOf(sequence), sequence))
 	t.sequences[sequence] = made
 	return err
@@ -26,11 +27,13 @@ func (t *Target) EmptyTable(ctx context.Context, sequence string) error {
 // CheckUnpublished returns an error if a publication would include the benchmark's tables. Its subscribers do not have
 // them, so the first inserted row would stop their replication. A server without publications passes.
 func (t *Target) CheckUnpublished(ctx context.Context) error {
-	if exists, err := t.query(ctx, "SELECT pg_catalog.to_regclass('pg_catalog.pg_publication')"); err != nil || exists == "" {
+	if exists, err := t.query(ctx, "SELECT pg_catalog.to_regclass('pg_catalog.pg_publication')"); err != nil ||
+		exists == "" {
 		return err
 	}
 
-	found, err := t.query(ctx, "SELECT 1 FROM pg_catalog.pg_publication WHERE puballtables AND (pubinsert OR pubtruncate)")
+	found, err := t.query(ctx,
+		"SELECT 1 FROM pg_catalog.pg_publication WHERE puballtables AND (pubinsert OR pubtruncate)")
 	if found != "" {
 		return errors.New("the database has a publication FOR ALL TABLES, whose subscribers would fail on the benchmark's table; use --workload insert in another database of this server")
 	}

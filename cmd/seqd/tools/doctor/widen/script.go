@@ -94,7 +94,8 @@ func (p *Plan) Script() []string {
 	w.add(`\set ON_ERROR_STOP on`)
 	if p.userCode != "" {
 		w.add("DO %s;", pgsql.DollarQuote(pgsql.Format(`BEGIN IF %s
-THEN RAISE 'do not run this script as a superuser, because it could run %%. Connect as the owner of the tables', %s; END IF; END`, pgclient.IsSuperuserSQL(), p.userCode)))
+THEN RAISE 'do not run this script as a superuser, because it could run %%. Connect as the owner of the tables', %s; END IF; END`,
+			pgclient.IsSuperuserSQL(), p.userCode)))
 	}
 
 	for _, obstacle := range p.Obstacles {
@@ -130,7 +131,8 @@ THEN RAISE 'do not run this script as a superuser, because it could run %%. Conn
 // names only in pg_catalog, because the owner of the database controls the session's search_path.
 func begin(w *script, tables []pgsql.Text, also pgsql.Text) {
 	list := pgsql.Join(tables, ", ")
-	w.add("BEGIN;\nSET LOCAL search_path = %s; SET LOCAL quote_all_identifiers = off;\nSET LOCAL lock_timeout = '1min';\nLOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;", pgsql.SearchPath, list)
+	w.add("BEGIN;\nSET LOCAL search_path = %s; SET LOCAL quote_all_identifiers = off;\nSET LOCAL lock_timeout = '1min';\nLOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;",
+		pgsql.SearchPath, list)
 	w.add("SET LOCAL lock_timeout = '%dms';", max(lockMilliseconds/(len(tables)+1), 1))
 
 	w.add("DO %s;", pgsql.DollarQuote(pgsql.Format(`BEGIN FOR attempt IN 1..60 LOOP
@@ -158,12 +160,15 @@ func (p *Plan) addColumns(w *script) {
 			if c.notNull { // A CHECK that includes IS NOT NULL lets the later SET NOT NULL skip its table scan.
 				equal = pgsql.Format("%s IS NOT NULL AND %[1]s OPERATOR(pg_catalog.=) %s", c.new(), c.old())
 			}
-			w.add("ALTER TABLE %s ADD COLUMN %s bigint, ADD CONSTRAINT %s CHECK (%s) NOT VALID;", t.SQL(), c.new(), c.check(), equal)
+			w.add("ALTER TABLE %s ADD COLUMN %s bigint, ADD CONSTRAINT %s CHECK (%s) NOT VALID;",
+				t.SQL(), c.new(), c.check(), equal)
 		}
 
 		w.add("CREATE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql AS %s;", t.function(),
-			pgsql.Procedure("BEGIN "+pgsql.Template("NEW.%s := NEW.%s; ").Repeat(len(t.columns))+"RETURN NEW; END", names...))
-		w.add("CREATE TRIGGER %s BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION %s();", t.trigger, t.SQL(), t.function())
+			pgsql.Procedure("BEGIN "+pgsql.Template("NEW.%s := NEW.%s; ").Repeat(len(t.columns))+"RETURN NEW; END",
+				names...))
+		w.add("CREATE TRIGGER %s BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION %s();",
+			t.trigger, t.SQL(), t.function())
 		w.add("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s;", t.SQL(), t.trigger)
 	}
 
@@ -183,7 +188,8 @@ func (p *Plan) addColumns(w *script) {
 // This step keeps the session's search_path, because the table's triggers may depend on it. Every name in it is
 // therefore qualified. So is every column, which could have the name of a variable.
 func (p *Plan) backfill(w *script) {
-	w.add("-- Step 2: Copy the existing values, in transactions of %d pages. Rows that are locked are retried.", batchPages)
+	w.add("-- Step 2: Copy the existing values, in transactions of %d pages. Rows that are locked are retried.",
+		batchPages)
 
 	for _, t := range p.tables {
 		pending := func(rows pgsql.Text) pgsql.Text {
@@ -207,7 +213,8 @@ BEGIN FOR seqd_page IN 0..seqd_last BY %[2]d LOOP
     EXIT WHEN seqd_done; PERFORM pg_catalog.pg_sleep(0.1);
   END LOOP;
   IF NOT seqd_done THEN RAISE 'step 2 makes no progress: it cannot lock some rows of %%. Look for long transactions in pg_stat_activity, and repeat step 2', %[1]s; END IF;
-END LOOP; END`, pgsql.Regclass(t.Schema, t.Name), batchPages, pending("seqd_rows"), pending("seqd_locked"), t.SQL(), t.join("%s = seqd_t.%s", ", "),
+END LOOP; END`, pgsql.Regclass(t.Schema, t.Name), batchPages, pending("seqd_rows"),
+			pending("seqd_locked"), t.SQL(), t.join("%s = seqd_t.%s", ", "),
 			batchRetries, batchPages-1, among("seqd_locked"))))
 	}
 }
@@ -276,7 +283,8 @@ func (i index) createSQL(t *table, renamed map[string]string) pgsql.Text {
 		sql = "CREATE UNIQUE INDEX"
 	}
 
-	sql += pgsql.Format(" CONCURRENTLY %s ON %s USING %s%s", pgsql.Identifier(i.newName()), t.SQL(), method, pgsql.Rename(columns, renamed))
+	sql += pgsql.Format(" CONCURRENTLY %s ON %s USING %s%s",
+		pgsql.Identifier(i.newName()), t.SQL(), method, pgsql.Rename(columns, renamed))
 	if i.tablespace != "" {
 		sql += " TABLESPACE " + pgsql.Identifier(i.tablespace)
 	}
@@ -324,7 +332,8 @@ func (p *Plan) swap(w *script) {
 
 	for _, k := range p.constraints {
 		name := pgsql.Identifier(k.name)
-		w.add("ALTER TABLE %s ADD CONSTRAINT %s %s NOT VALID;", k.table, name, pgsql.Deparsed(strings.TrimSuffix(k.definition, " NOT VALID")))
+		w.add("ALTER TABLE %s ADD CONSTRAINT %s %s NOT VALID;",
+			k.table, name, pgsql.Deparsed(strings.TrimSuffix(k.definition, " NOT VALID")))
 		comment(w, "CONSTRAINT "+name+" ON "+k.table, k.comment)
 	}
 
@@ -375,15 +384,18 @@ func widenedBounds(s *pginspect.Sequence) (lowest, highest int64) {
 func (p *Plan) swapColumn(w *script, c *column) {
 	s, alter := p.sequence, "ALTER TABLE "+c.Table.SQL()
 	if name := pgsql.Identifier(c.notNullName); c.notNullName != "" {
-		w.add("%s RENAME CONSTRAINT %s TO %s_old;\n%[1]s ADD CONSTRAINT %[2]s NOT NULL %[4]s;", alter, name, c.check(), c.new())
+		w.add("%s RENAME CONSTRAINT %s TO %s_old;\n%[1]s ADD CONSTRAINT %[2]s NOT NULL %[4]s;",
+			alter, name, c.check(), c.new())
 	} else if c.notNull {
 		w.add("%s ALTER COLUMN %s SET NOT NULL;", alter, c.new())
 	}
 
 	if c.HasNarrowingCast() {
-		w.add("%s ALTER COLUMN %s SET DEFAULT pg_catalog.nextval(%s::pg_catalog.regclass);", alter, c.new(), s.Literal())
+		w.add("%s ALTER COLUMN %s SET DEFAULT pg_catalog.nextval(%s::pg_catalog.regclass);",
+			alter, c.new(), s.Literal())
 	} else if c.expression != "" {
-		w.add("%s ALTER COLUMN %s SET DEFAULT %s;", alter, c.new(), pgsql.Deparsed(pgsql.WithoutIntegerCast(c.expression)))
+		w.add("%s ALTER COLUMN %s SET DEFAULT %s;",
+			alter, c.new(), pgsql.Deparsed(pgsql.WithoutIntegerCast(c.expression)))
 	}
 
 	if c.Identity {
@@ -391,7 +403,8 @@ func (p *Plan) swapColumn(w *script, c *column) {
 		cycle := map[bool]pgsql.Text{true: " CYCLE"}[s.Cycle]
 		w.add("%s ALTER COLUMN %s ADD GENERATED %s AS IDENTITY (SEQUENCE NAME %s START %d INCREMENT %d MINVALUE %d MAXVALUE %d CACHE %d%s);",
 			alter, c.new(), c.identity, s.SQL(), s.Start, s.Increment, lowest, highest, s.Cache, cycle)
-		w.add("SELECT pg_catalog.setval(%s, last_value, is_called) FROM %s;", s.Literal(), pgsql.Name(s.Schema, p.oldSequence().String()))
+		w.add("SELECT pg_catalog.setval(%s, last_value, is_called) FROM %s;",
+			s.Literal(), pgsql.Name(s.Schema, p.oldSequence().String()))
 
 		for _, grant := range p.grants {
 			w.add("%s;", grant)
