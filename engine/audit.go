@@ -29,7 +29,8 @@ type AllocationRecord struct {
 type Taker struct {
 	Holder
 	Node string
-	PID  uint32 `json:",omitempty"` // backend process ID; 0 if the record combines several sessions that differ only in PID
+	// backend process ID; 0 if the record combines several sessions that differ only in PID
+	PID uint32 `json:",omitempty"`
 }
 
 // Fate describes what happened to the values in an AllocationRecord. It is Allocated, Unrecorded, or a result of
@@ -130,7 +131,8 @@ func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages []*SecurityLabel) {
 	number := 1
 	if last != nil {
-		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number) // cannot fail, because AppendRecords itself generated the provider name
+		// cannot fail, because AppendRecords itself generated the provider name
+		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number)
 		if len(last.Label) < pageSize {
 			runs = MergeRecords(append(ReadRecords(last), runs...))
 		} else {

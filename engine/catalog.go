@@ -13,9 +13,10 @@ type Catalog struct {
 	settings      table[uint64, *Setting]    // keyed by (database, role)
 	databases     dense[*Database]
 	databaseNames table[string, OID]
-	notes         notes           // comments and security labels on roles and databases
-	mentions      table[OID, int] // for each role, how often it appears as the owner of a database or in a database's ACL
-	roleBytes     int64           // total Footprint of the roles, memberships and settings
+	notes         notes // comments and security labels on roles and databases
+	// For each role, how often it appears as the owner of a database or in a database's ACL.
+	mentions  table[OID, int]
+	roleBytes int64 // total Footprint of the roles, memberships and settings
 }
 
 // fork returns a copy that can be modified without affecting c.

@@ -82,7 +82,8 @@ type Commit struct {
 	KeepKeys bool
 	// Checked makes Store.Apply call Store.Check. The leader sets it once the cluster has reached ChecksFormat.
 	Checked bool
-	// TransactionID is the transaction's ID if its client has asked for it, and otherwise 0. See Contents.LastTransaction.
+	// TransactionID is the transaction's ID if its client has asked for it, and otherwise 0. See
+	// Contents.LastTransaction.
 	TransactionID uint64
 	// KeySeed and KeyRoom are like Allocate.Seed and Allocate.Room. The leader sets them if Keys is not empty, and
 	// they are zero otherwise. Until then, KeyRoom is UnlimitedRoom.
@@ -167,12 +168,14 @@ type PutSequence struct {
 	Expect uint64
 	// Position is the initial position of a new sequence. For an existing sequence, Move determines how Position is
 	// used.
-	Position      *sequence.State
-	ExpectSerial  uint64         // used with MoveSeen: the Serial of the sequence's position when the transaction read it
-	Move          Move           // ignored for a new sequence
-	From          sequence.State // used with MoveOn and MoveTo: the position before the transaction allocated values; zero if unknown
-	ResetLogCount bool           // used with MoveNone: reset log_cnt to 0
-	Seen          uint64         // used with MoveTo (see check.go), and with MoveOn (see OnlySkips)
+	Position *sequence.State
+	// Used with MoveSeen: the Serial of the sequence's position when the transaction read it.
+	ExpectSerial uint64
+	Move         Move // ignored for a new sequence
+	// Used with MoveOn and MoveTo: the position before the transaction allocated values; zero if unknown.
+	From          sequence.State
+	ResetLogCount bool   // used with MoveNone: reset log_cnt to 0
+	Seen          uint64 // used with MoveTo (see check.go), and with MoveOn (see OnlySkips)
 }
 
 // OnlySkips reports whether the write comes from Tx.SkipAtCommit, so that no client has received the values that it

@@ -138,7 +138,8 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 	// Visit the newest dependent objects first, as PostgreSQL does when it deletes them. PostgreSQL's messages list
 	// them in the opposite order.
 	slices.SortStableFunc(children, func(a, b dependent) int {
-		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.counterOID(), a.counterOID())) // PostgreSQL assigns the array type's OID first
+		// PostgreSQL assigns the array type's OID first
+		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.counterOID(), a.counterOID()))
 	})
 
 	for _, c := range children {
@@ -391,7 +392,8 @@ func (i *Index) numbers() []int16 {
 }
 
 // DropAll executes a plan returned by DropPlan. It drops whole objects, and removes columns, constraints,
-// triggers and defaults from the remaining tables. Like Put, it fails if one of them has changed since the plan was made.
+// triggers and defaults from the remaining tables. Like Put, it fails if one of them has changed since the
+// plan was made.
 func (t *Tx) DropAll(plan []Dropped) error {
 	gone := map[Ref]bool{}
 	var touched []OID

@@ -31,7 +31,8 @@
 //
 // Begin returns a Tx, which holds a transaction's private changes on top of a catalog. To change an object, copy its
 // record, modify the copy and pass it to Tx.Put. Tx.Drop removes an object. Both fail if the copy's Version is no
-// longer current. A sequence needs CreateSequence, and AlterSequence or SetOptions for a change that affects its values.
+// longer current. A sequence needs CreateSequence, and AlterSequence or SetOptions for a change that
+// affects its values.
 //
 // Drop also removes the comments, security labels, settings, memberships and default privileges attached to the
 // object. The caller must drop or change all other objects that refer to it, such as owned sequences, indexes and

@@ -92,9 +92,9 @@ const (
 	//   - The field Seen of SetVal, PutSequence and ReleaseItem.
 	//   - The number of a transaction's chunks.
 	//
-	// It also adds ChangeKeys.DeleteRequests, the archive's origin, a change of its URL, and the phase Superseded. Its snapshots store the hash of the
-	// commands, which nodes compare (raftfsm.History), and the Redefinitions that are not archived. Commits and snapshots
-	// store transaction IDs (see Contents.LastTransaction).
+	// It also adds ChangeKeys.DeleteRequests, the archive's origin, a change of its URL, and the phase Superseded. Its
+	// snapshots store the hash of the commands, which nodes compare (raftfsm.History), and the Redefinitions that are
+	// not archived. Commits and snapshots store transaction IDs (see Contents.LastTransaction).
 	ChecksFormat = 12
 
 	// KeptKeysFormat adds:

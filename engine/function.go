@@ -30,8 +30,8 @@ type Function struct {
 	Language string // a function in a language that seqd lacks is stored, and fails when it is called
 	Body     string // prosrc
 	Binary   string // probin: the object file of a function in the language C
-	// Standard is the SQL-standard body, or nil if the body is a string. Its Query is the text of RETURN or BEGIN ATOMIC,
-	// and its names are bound like those of a view. Body is then empty.
+	// Standard is the SQL-standard body, or nil if the body is a string. Its Query is the text of RETURN or BEGIN
+	// ATOMIC, and its names are bound like those of a view. Body is then empty.
 	Standard *View
 
 	Procedure       bool

@@ -59,7 +59,8 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		}
 
 		if seen, ok := pending.deleted[key]; ok {
-			t.usedAfterDelete = &keyDeletion{seq, strings.Clone(key), seen} // The call is safe, and the transaction may still roll back.
+			// The call is safe, and the transaction may still roll back.
+			t.usedAfterDelete = &keyDeletion{seq, strings.Clone(key), seen}
 		}
 	}
 

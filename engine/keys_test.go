@@ -187,7 +187,8 @@ func TestDeleteConflictsWithAnAllocation(t *testing.T) {
 func TestKeyScopes(t *testing.T) {
 	const template, branch, other OID = 30000, 30001, 30002
 
-	// The calls are on sequences A and B of the template (a, b), and on sequence A of the branch (c) and of another database (d).
+	// The calls are on sequences A and B of the template (a, b), and on sequence A of the branch (c) and of another
+	// database (d).
 	ids := []SequenceID{{template, keyedA}, {template, keyedB}, {branch, keyedA}, {other, keyedA}}
 	drop := &DropSequence{OID: keyedB}
 	for _, x := range []struct {

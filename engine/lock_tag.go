@@ -10,7 +10,8 @@ const (
 	LockName         LockClass = 3 // the name of a relation being created; uses Schema and Name
 	LockTable        LockClass = 4 // a table or type; Number is its OID
 	LockRow          LockClass = 5 // all versions of a row; Schema is the table's OID and Number is the Row.ID
-	LockUnique       LockClass = 6 // a key being added to a unique index; Schema is the table's OID and Number is a hash
+	// A key being added to a unique index; Schema is the table's OID and Number is a hash.
+	LockUnique       LockClass = 6
 	LockSerializable LockClass = 7 // makes SERIALIZABLE transactions commit one at a time
 )
 

@@ -5,8 +5,8 @@ import "seqd/engine/sequence"
 // Numbers returns a number that it has never returned before. It is the source of private numbers: a committed version
 // or epoch is a Raft log index, and an uncommitted or temporary one is a private number.
 //
-// Invariant: a private number is used only once, and never enters the Raft log. An equal number therefore proves that an
-// object or a position is unchanged, whatever has been rolled back in between.
+// Invariant: a private number is used only once, and never enters the Raft log. An equal number therefore proves that
+// an object or a position is unchanged, whatever has been rolled back in between.
 type Numbers func() uint64
 
 // NewNumbers returns a Numbers that is not safe for concurrent use.

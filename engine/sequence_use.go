@@ -133,7 +133,8 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		r.Left = p.ValuesLeft(at)
 	}
 
-	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // the fraction would be negative if setval moved the sequence to before START
+	// The fraction would be negative if setval moved the sequence to before START.
+	r.Used = max(0, 1-float64(r.Left)/totalValues(p))
 	return r
 }
 

@@ -86,8 +86,8 @@ func (s *RowSizer) adjust(c *Contents, by int) {
 // CatalogSizer is like RowSizer, but measures the objects of a catalog. It omits audit pages, which have their own
 // limit (see AuditSizer).
 //
-// Worker ID leases count in full for every database that has them. The leader indexes each database's leases separately,
-// and ends the sharing with the template when it removes the expired ones.
+// Worker ID leases count in full for every database that has them. The leader indexes each database's leases
+// separately, and ends the sharing with the template when it removes the expired ones.
 type CatalogSizer struct {
 	last        *Catalog
 	bytes       int64
@@ -178,8 +178,8 @@ const unknownPayer = ^OID(0)
 const LeasePayer = unknownPayer - 1
 
 // BytesByOwner returns the approximate size in bytes of the objects that each role owns, in two versions of a
-// catalog. Indexes, comments and labels count for the owner of their object, and settings for their role or the owner of
-// their database. The key 0 stands for the roles themselves. BytesByOwner visits the whole catalog.
+// catalog. Indexes, comments and labels count for the owner of their object, and settings for their role or the owner
+// of their database. The key 0 stands for the roles themselves. BytesByOwner visits the whole catalog.
 func BytesByOwner(old, next *Catalog) (before, after map[OID]int64) {
 	s := CatalogSizer{owners: map[OID]int64{}}
 	s.Measure(old)

@@ -49,8 +49,8 @@ func (t *Tx) DemotePartition(table OID) error {
 	return nil
 }
 
-// parentsMarker returns the marker that Database.Parents reads. Its text is the word "partition" or "child", followed by
-// the OIDs of the parents.
+// parentsMarker returns the marker that Database.Parents reads. Its text is the word "partition" or "child", followed
+// by the OIDs of the parents.
 func parentsMarker(table OID, parents []OID, partition bool) *Comment {
 	words := []string{"child"}
 	if partition {

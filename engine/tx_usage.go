@@ -46,8 +46,8 @@ func (t *Tx) DroppedBytes(c *Contents) (sum int64) {
 	return sum
 }
 
-// RollbackRows undoes the changes to rows and keys since the savepoint s, or all of them if s is nil. A failed transaction
-// calls it to free their memory before the client rolls back.
+// RollbackRows undoes the changes to rows and keys since the savepoint s, or all of them if s is nil. A failed
+// transaction calls it to free their memory before the client rolls back.
 func (t *Tx) RollbackRows(s *Savepoint) {
 	if s == nil {
 		s = &Savepoint{}

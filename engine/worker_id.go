@@ -209,7 +209,8 @@ func leaseFootprint(o Object) int64 {
 type WorkerIDFollower struct{ seen *node[[]Object] }
 
 // Follow calls removed and added for the worker IDs that differ from those of the previous call, including the
-// LastToken record. A changed ID is removed and then added. The running time depends only on the size of the difference.
+// LastToken record. A changed ID is removed and then added. The running time depends only on the size of
+// the difference.
 func (f *WorkerIDFollower) Follow(d *Database, removed, added func(w *WorkerID, version uint64)) {
 	each := func(report func(*WorkerID, uint64)) func([]Object) {
 		return func(list []Object) {

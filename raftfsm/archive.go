@@ -20,8 +20,8 @@ func (f *FSM) Archive() attachment.State {
 	return s
 }
 
-// Archived returns the highest index that the log reports as archived, or math.MaxUint64 unless the cluster is attached.
-// It takes no lock.
+// Archived returns the highest index that the log reports as archived, or math.MaxUint64 unless the cluster is
+// attached. It takes no lock.
 func (f *FSM) Archived() uint64 { return f.archived.Load() }
 
 func (f *FSM) publishArchived() {

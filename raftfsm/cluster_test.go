@@ -164,7 +164,8 @@ func TestLeaseAndMembersAreReplicated(t *testing.T) {
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: b}})
 	held := lease.Record{Holder: "a", Boot: "z", Term: 1, Millis: 1500}
 	s.apply(codec.Entry{Lease: &codec.Lease{Record: held, Asked: 3}})
-	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Record: lease.Record{Holder: "b", Millis: 1}}}) // rejected because of its term
+	// Rejected because of its term.
+	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Record: lease.Record{Holder: "b", Millis: 1}}})
 
 	if !bytes.Equal(persist(t, before), want) {
 		t.Error("a snapshot changed after it was captured")

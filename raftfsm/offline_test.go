@@ -136,7 +136,8 @@ func TestCommandsThatInvalidateOfflineSequences(t *testing.T) {
 	}
 }
 
-// A commit that reuses a name waits for the period of the sequence that lost it. A later setval must not extend that wait.
+// A commit that reuses a name waits for the period of the sequence that lost it. A later setval must not
+// extend that wait.
 func TestSetvalFollowsReuseOfName(t *testing.T) {
 	s := newOfflineScript(t)
 	s.apply(codec.Entry{Format: engine.SuspensionFormat})

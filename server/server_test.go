@@ -395,7 +395,8 @@ func TestTerminate(t *testing.T) {
 		})
 
 		err := nullSession(ctx, c)
-		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause }) // a callback registered after termination is still called
+		// A callback registered after termination is still called.
+		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause })
 		return err
 	})})
 

@@ -118,7 +118,8 @@ func moveWAL(pg *pgserver.Server, to string) error {
 	}
 
 	from := pg.Path("data/pg_wal")
-	if out, err := exec.Command("mv", from, to).CombinedOutput(); err != nil { // mv keeps the owner across file systems.
+	// mv keeps the owner across file systems.
+	if out, err := exec.Command("mv", from, to).CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot move PostgreSQL's WAL: %w: %s", err, out)
 	}
 	if err := os.Symlink(to, from); err != nil {
@@ -142,7 +143,8 @@ func (r *replicas) node(i, leader int) *server {
 	return &server{name: r.name, addr: r.addrs[i], pids: slices.Concat(r.pids[leader:], r.pids[:leader])}
 }
 
-// replicated compares three nodes with three etcd nodes. The network delays traffic between nodes, but not from clients.
+// replicated compares three nodes with three etcd nodes. The network delays traffic between nodes, but not
+// from clients.
 func (s *suite) replicated() error {
 	return s.onMockDisk("replicated", func(dir string) error {
 		network := &mock.Network{Delay: oneWayDelay}

@@ -25,8 +25,8 @@ const (
 )
 
 const (
-	// shortSlice is the mean length of a server's turn. If four servers take turns, each pauses for less than the 300 ms
-	// after which seqd considers itself idle (see protocol/oneproc).
+	// shortSlice is the mean length of a server's turn. If four servers take turns, each pauses for less than the
+	// 300 ms after which seqd considers itself idle (see protocol/oneproc).
 	shortSlice = 50 * time.Millisecond
 	// pacedSlice is the length at a fixed rate. It is a little longer, because each slice starts with empty queues.
 	pacedSlice = 75 * time.Millisecond

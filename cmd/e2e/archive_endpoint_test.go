@@ -12,8 +12,8 @@ import (
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
-// TestArchiveFollowsProxy moves the URL's only address while the old primary accepts writes, and then moves it back to a
-// server that is still a standby.
+// TestArchiveFollowsProxy moves the URL's only address while the old primary accepts writes, and then moves it back to
+// a server that is still a standby.
 func TestArchiveFollowsProxy(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	first, second := s.pg, pgserver.ForTest(t, pgserver.Options{Fsync: true})

@@ -10,7 +10,8 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 )
 
-// TestArchiveAfterLossOfSite sets the archive up as the manual says, and restores it from a standby that lacks an invoice.
+// TestArchiveAfterLossOfSite sets the archive up as the manual says, and restores it from a standby that
+// lacks an invoice.
 func TestArchiveAfterLossOfSite(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	s.postgres("DROP SCHEMA seqd; DROP ROLE seqd; CREATE PUBLICATION everything FOR ALL TABLES")

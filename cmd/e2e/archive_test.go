@@ -17,7 +17,8 @@ func forArchiveSites(t *testing.T, test func(*archiveSite)) {
 	}
 }
 
-// TestArchiveAttachAndMove attaches a running cluster, moves it to another PostgreSQL, restores it from there and detaches it.
+// TestArchiveAttachAndMove attaches a running cluster, moves it to another PostgreSQL, restores it from there and
+// detaches it.
 func TestArchiveAttachAndMove(t *testing.T) {
 	forArchiveSites(t, func(s *archiveSite) {
 		s.restartAll(s.initFlag())
@@ -204,8 +205,8 @@ func TestArchiveCopies(t *testing.T) {
 	s.awaitAttached()
 }
 
-// TestArchiveReplacedByItsBackup restores an archive through a backup file, to get a hold. If the operator forgets to drop
-// the old table, the first advice must not be the restore without a hold.
+// TestArchiveReplacedByItsBackup restores an archive through a backup file, to get a hold. If the operator forgets to
+// drop the old table, the first advice must not be the restore without a hold.
 func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	n, file := s.nodes[0], filepath.Join(t.TempDir(), "backup")

@@ -90,8 +90,8 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 	must.OK(t, c.Restart(i))
 }
 
-// differingCluster starts three nodes with sequences of several kinds. The function allocates a value of each on a node.
-// All values ascend, and for the shuffled sequence it returns the position.
+// differingCluster starts three nodes with sequences of several kinds. The function allocates a value of each on a
+// node. All values ascend, and for the shuffled sequence it returns the position.
 func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node int) []int64) {
 	c = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{
 		DataDir: t.TempDir(),
@@ -142,8 +142,8 @@ func TestReplicasDiffer(t *testing.T) {
 	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, "\nseqd_replicas_differ 0")
 }
 
-// TestWrongAndFailedNode stops a cluster with one node that has applied a wrong entry and one that has failed, and follows
-// the runbook without a leader.
+// TestWrongAndFailedNode stops a cluster with one node that has applied a wrong entry and one that has failed, and
+// follows the runbook without a leader.
 func TestWrongAndFailedNode(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
@@ -189,8 +189,8 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitHealth(t, c.Peer(2), 0, "healthy")
 }
 
-// awaitRejection waits until a node whose data differs returns no values. If it has found the difference before it first
-// caught up with the leader, it already rejects the login.
+// awaitRejection waits until a node whose data differs returns no values. If it has found the difference before it
+// first caught up with the leader, it already rejects the login.
 func awaitRejection(t *testing.T, dsn string) {
 	t.Helper()
 
@@ -230,8 +230,8 @@ func stopForMerge(t *testing.T, c *seqdserver.Cluster, running ...int) {
 	}
 }
 
-// mergeReplicas performs the remaining steps, and keeps the definitions of the first node. It resumes the sequences without
-// advancing them, which the manual forbids, so that the callers see how far the merge alone has moved them.
+// mergeReplicas performs the remaining steps, and keeps the definitions of the first node. It resumes the sequences
+// without advancing them, which the manual forbids, so that the callers see how far the merge alone has moved them.
 func mergeReplicas(t *testing.T, c *seqdserver.Cluster) {
 	for block := range 2 {
 		runbookStep(t, c, "docs/backup-and-recovery.md", "Merging the nodes' data", block, 0)

@@ -22,8 +22,8 @@ import (
 // answerTimeout is how long a call may take before the test gives up on it.
 const answerTimeout = 30 * time.Second
 
-// nextvalLoad is a group of clients that call nextval continuously on all nodes of a cluster. Each client uses one node, and
-// keeps trying to reconnect to it when the connection fails.
+// nextvalLoad is a group of clients that call nextval continuously on all nodes of a cluster. Each client uses one
+// node, and keeps trying to reconnect to it when the connection fails.
 type nextvalLoad struct {
 	cluster     *seqdserver.Cluster
 	epoch       time.Time // Origin of all recorded times.

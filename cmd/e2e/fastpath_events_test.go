@@ -23,8 +23,8 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// fastPathEvents lists events that can happen to sessions that have been calling nextval repeatedly. Each client's responses
-// must contain mark, so that the test cannot pass if both servers miss the event.
+// fastPathEvents lists events that can happen to sessions that have been calling nextval repeatedly. Each client's
+// responses must contain mark, so that the test cannot pass if both servers miss the event.
 var fastPathEvents = []struct {
 	name, mark string
 	run        func(*clientGroup)
@@ -173,8 +173,8 @@ func tlsFlags(t *testing.T) []string {
 	return []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
 }
 
-// clientGroup is a group of clients that all send their requests before any of them reads, so that an event loop handles
-// several clients in one iteration.
+// clientGroup is a group of clients that all send their requests before any of them reads, so that an event loop
+// handles several clients in one iteration.
 type clientGroup struct {
 	t       *testing.T
 	server  *seqdserver.Server
@@ -196,8 +196,8 @@ type groupClient struct {
 
 func request(m *groupClient) roundTrip { return m.request }
 
-// connectGroup connects a clientGroup, and repeats each client's request until its session can use the fast path. timeout is the
-// transaction_timeout of the sessions; a value other than 0 disables the fast path.
+// connectGroup connects a clientGroup, and repeats each client's request until its session can use the fast path.
+// timeout is the transaction_timeout of the sessions; a value other than 0 disables the fast path.
 func connectGroup(t *testing.T, server *seqdserver.Server, timeout string) *clientGroup {
 	c := &clientGroup{t: t, server: server, other: sqltest.Connect(t, server.DSN())}
 	unit := roundTrip{&pgproto3.Bind{PreparedStatement: "draw"}, &pgproto3.Execute{}}

@@ -46,8 +46,8 @@ func compareReplays(t *testing.T, seeds int, fast, slow *seqdserver.Server) {
 	}
 }
 
-// replayTrips returns the patterns (series of round trips that a client repeats), and the round trips that can interrupt
-// them.
+// replayTrips returns the patterns (series of round trips that a client repeats), and the round trips that can
+// interrupt them.
 func replayTrips() (patterns [][]roundTrip, interruptions []roundTrip) {
 	sync := roundTrip{&pgproto3.Sync{}}
 	query := func(sql string) roundTrip { return roundTrip{&pgproto3.Query{String: sql}} }

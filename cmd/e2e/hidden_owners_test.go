@@ -18,8 +18,8 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// hideOwners returns a command prefix under which seqd cannot look up the owner of a TCP socket, as on macOS 27. It leaves
-// only the processes in /proc, like systemd's ProcSubset=pid.
+// hideOwners returns a command prefix under which seqd cannot look up the owner of a TCP socket, as on macOS 27. It
+// leaves only the processes in /proc, like systemd's ProcSubset=pid.
 func hideOwners(t *testing.T) []string {
 	prefix := []string{"unshare", "--mount", "sh", "-c", `mount -t proc -o subset=pid proc /proc && exec "$@"`, "sh"}
 	if out, err := exec.Command(prefix[0], prefix[1:]...).CombinedOutput(); err != nil {

@@ -126,7 +126,8 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 	for i, s := range c.Nodes {
 		awaitHealth(t, c.Peer(i), 1, "on hold")
 		awaitAdminPage(t, s, "/readyz", http.StatusOK, "; on hold")
-		awaitAdminPage(t, s, "/", http.StatusOK, "(?s)(The cluster is on hold.*){2}") // In the summary and the server log.
+		// In the summary and the server log.
+		awaitAdminPage(t, s, "/", http.StatusOK, "(?s)(The cluster is on hold.*){2}")
 	}
 
 	wantOutcome(t, c.DSN(0), "SELECT seqd.resume('s'); SELECT seqd.end_hold()", "[[t]]")

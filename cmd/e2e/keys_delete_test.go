@@ -42,7 +42,8 @@ const (
 	oldRequests    = "SELECT count(*) FROM sequence_requests WHERE key LIKE '%/2026'"
 )
 
-// numberInvoices returns a statement that numbers count new documents of a year. The tenants t0, t1 and so on take turns.
+// numberInvoices returns a statement that numbers count new documents of a year. The tenants t0, t1 and so
+// on take turns.
 func numberInvoices(year, tenants, count int) string {
 	return fmt.Sprintf(`SELECT cardinality(nextvals('invoices', array_agg('t' || n %% %d || '/%d'), array_agg(gen_random_uuid()::text)))
 		FROM generate_series(0, %d) n GROUP BY n / 4000`, tenants, year, count-1)

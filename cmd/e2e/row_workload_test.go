@@ -18,9 +18,9 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// rowWorkload runs clients that change rows in transactions while the servers suffer faults. Afterward, each transaction
-// must be either fully applied or absent, in agreement with the result that its client received, and all constraints
-// must hold.
+// rowWorkload runs clients that change rows in transactions while the servers suffer faults. Afterward, each
+// transaction must be either fully applied or absent, in agreement with the result that its client received, and all
+// constraints must hold.
 type rowWorkload struct {
 	dsn    []string
 	random *rand.Rand

@@ -8,7 +8,8 @@ import (
 	"testing/fstest"
 )
 
-// TestEveryMutantApplies fails as soon as a change to the source outdates a mutant, because CI runs make mutants only weekly.
+// TestEveryMutantApplies fails as soon as a change to the source outdates a mutant, because CI runs make mutants
+// only weekly.
 func TestEveryMutantApplies(t *testing.T) {
 	root := os.DirFS("../..")
 	mutants, err := findMutants(root)

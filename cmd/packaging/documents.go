@@ -20,7 +20,8 @@ var installed = []string{
 }
 
 // copies lists further directories below share for some of those files. Users' scripts and configurations name these
-// paths, so never remove one. They are not symbolic links, which would break when a directory is mounted in a container.
+// paths, so never remove one. They are not symbolic links, which would break when a directory is mounted in
+// a container.
 var copies = []struct{ pattern, to string }{
 	{"examples/seqd_keys/*", "seqd/postgresql/seqd_keys"}, // Minimal systems exclude share/doc from installation.
 	{"examples/monitoring/*", "doc/seqd/monitoring"},
@@ -45,7 +46,8 @@ func documents(source fs.FS, share string) ([]artifact.File, error) {
 		}
 
 		for _, file := range found {
-			if info, err := fs.Stat(source, file); err != nil || !info.IsDir() { // Running an example can leave a cache.
+			// Running an example can leave a cache.
+			if info, err := fs.Stat(source, file); err != nil || !info.IsDir() {
 				from[place(file)] = file
 			}
 		}

@@ -23,8 +23,8 @@ func (f *function) String() string {
 // TestNoAssertionUnderApply checks that the state machine and its observers cannot reach invariant.Broken. A check that
 // failed there would stop every replica, and stop it again at every replay.
 //
-// The call graph matches names and argument counts, so it errs on the side of too many calls. It does not follow function
-// values. If it reports a call that cannot happen, rename one of the two functions.
+// The call graph matches names and argument counts, so it errs on the side of too many calls. It does not follow
+// function values. If it reports a call that cannot happen, rename one of the two functions.
 func TestNoAssertionUnderApply(t *testing.T) {
 	byName := callGraph(t)
 	imports := repository(t, false)

@@ -12,8 +12,9 @@ import (
 
 var logCall = regexp.MustCompile(`(?i)log(ger)?\.(Debug|Info|Warn|Error|Log)$`)
 
-// TestReplicationLogsWithoutLocks finds functions in raftfsm that log between a Lock and the next Unlock. Writing to the
-// server log can block. Every goroutine that needs the mutex then blocks too, which also stops the simulation's clock.
+// TestReplicationLogsWithoutLocks finds functions in raftfsm that log between a Lock and the next Unlock. Writing
+// to the server log can block. Every goroutine that needs the mutex then blocks too, which also stops the
+// simulation's clock.
 func TestReplicationLogsWithoutLocks(t *testing.T) {
 	goFiles(t, func(path string, source []byte) {
 		if !strings.HasPrefix(path, "raftfsm/") || strings.HasSuffix(path, "_test.go") {

@@ -47,7 +47,8 @@ func (r *runner) fuzz(ctx context.Context) error {
 			continue
 		}
 
-		built, variant, flags := []program{p}, "fuzz", []string{"-fuzz=."} // go test accepts -fuzz for only one package.
+		// go test accepts -fuzz for only one package.
+		built, variant, flags := []program{p}, "fuzz", []string{"-fuzz=."}
 		if !r.guided {
 			variant = "unguided"
 			flags = nil

@@ -86,8 +86,8 @@ const noTests = "testing: warning: no tests to run"
 // errTestsFailed is the result of a run in which a test has failed. The run has printed the details.
 var errTestsFailed = errors.New("tests failed")
 
-// runAll runs the jobs in order, several at once, and returns their results in the same order. When a job ends, it prints
-// the outcome, and the part of the output that excerpt selects.
+// runAll runs the jobs in order, several at once, and returns their results in the same order. When a job ends, it
+// prints the outcome, and the part of the output that excerpt selects.
 func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, excerpt func(result) string) ([]result, error) {
 	var mu sync.Mutex // Protects the next three variables.
 	var running, failures []string

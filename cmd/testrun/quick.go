@@ -79,7 +79,8 @@ func (r *runner) printReasons(left []deferral) {
 	}
 }
 
-// printCounts prints the last line of a run. It counts top-level tests. One that ran in a short form has passed or failed.
+// printCounts prints the last line of a run. It counts top-level tests. One that ran in a short form has
+// passed or failed.
 func (r *runner) printCounts(results []result) {
 	counts := map[verdict]int{}
 	caveat := ""

@@ -42,7 +42,8 @@ func (s *subject) due() float64 {
 	return float64(s.started) * math.Sqrt(mean)
 }
 
-// next returns the subject to run next, or nil if none needs another run. count limits the runs of each, unless it is 0.
+// next returns the subject to run next, or nil if none needs another run. count limits the runs of each,
+// unless it is 0.
 func next(subjects []*subject, count int) *subject {
 	var best *subject
 	for _, s := range subjects {

@@ -106,7 +106,8 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 	return fmt.Errorf("%d of %d tests failed at least once", len(failures), len(runs))
 }
 
-// repeatCommand returns a command that runs only this test with the same seed, often enough to fail about five times at the same rate.
+// repeatCommand returns a command that runs only this test with the same seed, often enough to fail about five times at
+// the same rate.
 func (r *runner) repeatCommand(c *tally) string {
 	flags := fmt.Sprintf("-count %d", 5*c.runs/c.failures)
 	if r.busy {

@@ -496,7 +496,8 @@ func TestDecoderRejectsInvalidTries(t *testing.T) {
 	}
 }
 
-// TestFirstChangeCopies checks each way to modify a set as the first change of a decoded set, whose nodes have no owner.
+// TestFirstChangeCopies checks each way to modify a set as the first change of a decoded set, whose nodes
+// have no owner.
 func TestFirstChangeCopies(t *testing.T) {
 	cycling := rules
 	cycling.Params.Cycle = true

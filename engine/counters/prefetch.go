@@ -10,8 +10,8 @@ const (
 	prefetchWhole = 12 * cacheLine
 )
 
-// Prefetch loads the nodes and leaves of up to PrefetchGroup keys into the CPU cache. It has no other effect. The result
-// is meaningless, but without it, or with inlining, the compiler could remove the loads.
+// Prefetch loads the nodes and leaves of up to PrefetchGroup keys into the CPU cache. It has no other effect. The
+// result is meaningless, but without it, or with inlining, the compiler could remove the loads.
 //
 // In a large set, a lookup spends most of its time on a chain of cache misses. The chains of different keys are
 // independent, so Prefetch advances all of them one step at a time, which lets the CPU overlap the misses.

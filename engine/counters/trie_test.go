@@ -109,8 +109,8 @@ func checkStrides(t *testing.T, n *node) (leaves int) {
 	return 1
 }
 
-// TestKeysOfEqualLength grows, shrinks, copies and decodes a set in which a few keys are one byte longer or shorter than
-// the others. With a wrong stride, a search would miss a key, which would then start again.
+// TestKeysOfEqualLength grows, shrinks, copies and decodes a set in which a few keys are one byte longer or shorter
+// than the others. With a wrong stride, a search would miss a key, which would then start again.
 func TestKeysOfEqualLength(t *testing.T) {
 	const keys, phase = 700, 2500
 

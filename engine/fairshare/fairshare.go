@@ -9,7 +9,8 @@
 // Every store that sessions share has a limit, and frees the entries of dropped objects. When one of these is full, the
 // role that uses the most bears the cost:
 //
-//   - Keys and request IDs (--key-memory), rows (--table-memory) and definitions (--catalog-memory) reject its new data.
+//   - Keys and request IDs (--key-memory), rows (--table-memory) and definitions (--catalog-memory) reject
+//     its new data.
 //   - Audit records (half of --catalog-memory), a node's audit buffer and outbox (100,000 records each) and sequence
 //     statistics (50,000 sequences) drop some of its entries.
 //   - Locks, prepared statements, cursors, session settings, LISTEN channels and exported snapshots (--query-memory)

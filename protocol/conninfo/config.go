@@ -62,7 +62,8 @@ func (p *Params) driverValues(h Host) values {
 	}
 
 	attrs := v["target_session_attrs"]
-	if attrs == "" || attrs == "prefer-standby" { // Connect has the preference. pgconn would settle for its attempt without TLS.
+	// Connect has the preference. pgconn would settle for its attempt without TLS.
+	if attrs == "" || attrs == "prefer-standby" {
 		attrs = "any"
 	}
 
@@ -152,7 +153,8 @@ func checkPeer(ctx context.Context, conn net.Conn, name string) error {
 	return nil
 }
 
-// ConfigAlone returns the configuration for a server that seqd has started. It ignores the environment and the user's files.
+// ConfigAlone returns the configuration for a server that seqd has started. It ignores the environment and the
+// user's files.
 func ConfigAlone(text string) (*pgx.ConnConfig, error) {
 	p, err := parse(text, alone)
 	if err != nil {

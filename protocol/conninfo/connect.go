@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Connect tries the hosts in turn. It returns the host that has answered, or else the one to which the error belongs. The
-// connection's configuration names only that host. The function adjust can change each configuration before use.
+// Connect tries the hosts in turn. It returns the host that has answered, or else the one to which the error belongs.
+// The connection's configuration names only that host. The function adjust can change each configuration before use.
 func (p *Params) Connect(ctx context.Context, adjust func(*pgx.ConnConfig)) (*pgx.Conn, Host, error) {
 	hosts := slices.Clone(p.Hosts)
 	if p.values["load_balance_hosts"] == "random" {

@@ -152,7 +152,9 @@ func hostsOf(v values) ([]Host, error) {
 		if _, err := netip.ParseAddr(addresses[i]); err != nil && addresses[i] != "" {
 			return nil, errors.New("invalid hostaddr (or PGHOSTADDR): expected an IP address")
 		}
-		if addresses[i] != "" && !IsSocket(names[i]) && strings.ContainsAny(names[i], "=@ ") { // The name may be a misplaced password.
+
+		// The name may be a misplaced password.
+		if addresses[i] != "" && !IsSocket(names[i]) && strings.ContainsAny(names[i], "=@ ") {
 			return nil, errors.New("invalid host name")
 		}
 

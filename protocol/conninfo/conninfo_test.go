@@ -33,7 +33,8 @@ func inHome(t testing.TB, assignments string) {
 	}
 }
 
-// TestAsReleased checks that a string keeps the meaning that pgconn gave it in seqd 0.7.0, and when that deserves a warning.
+// TestAsReleased checks that a string keeps the meaning that pgconn gave it in seqd 0.7.0, and when that
+// deserves a warning.
 func TestAsReleased(t *testing.T) {
 	for _, c := range []struct{ environment, text, differs string }{
 		{"PGHOSTADDR=127.0.0.2", "host=127.0.0.1 user=u", "hostaddr"},

@@ -141,7 +141,8 @@ func (d dialect) findService(name, userFile string) (values, error) {
 	return service, err
 }
 
-// readService returns the parameters of a service in one file. It returns nil if the file or the service does not exist.
+// readService returns the parameters of a service in one file. It returns nil if the file or the service
+// does not exist.
 func (d dialect) readService(name, path string) (service values, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

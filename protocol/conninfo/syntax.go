@@ -10,10 +10,12 @@ import (
 )
 
 var (
-	// pair matches the first keyword and value of a string. The submatches are the keyword, a quoted value and a bare one.
+	// pair matches the first keyword and value of a string. The submatches are the keyword, a quoted value
+	// and a bare one.
 	pair    = regexp.MustCompile(`(?s)^([^=\s\v]+)[\s\v]*=[\s\v]*(?:'((?:\\.|[^'\\])*)'|((?:\\.?|[^\s\v\\])*))`)
 	escaped = regexp.MustCompile(`(?s)\\(.?)`)
-	// urlHost matches one element of a URL's list of hosts. The submatches are an IPv6 address, another host and the port.
+	// urlHost matches one element of a URL's list of hosts. The submatches are an IPv6 address, another host
+	// and the port.
 	urlHost = regexp.MustCompile(`(?s)^(?:\[([^\]]+)\]|([^:\[][^:]*)?)(?::(.*))?$`)
 
 	errSyntax = errors.New("syntax error")
@@ -57,7 +59,8 @@ func Quote(value string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(value) + "'"
 }
 
-// Escape percent-encodes a part of a URL. Package url leaves some of libpq's delimiters unescaped, or writes a space as "+".
+// Escape percent-encodes a part of a URL. Package url leaves some of libpq's delimiters unescaped, or writes a
+// space as "+".
 func Escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
 // splitURL returns the parameters in the parts of a URL. See connstring.SplitURL.

@@ -39,8 +39,8 @@ var (
 	nextParameter = regexp.MustCompile(`[\s&](host|port|user|dbname|sslmode)=`)
 )
 
-// HideArguments is like Hide, but also removes the pieces of a password that the shell has split into several arguments,
-// or that a parser has split at a comma.
+// HideArguments is like Hide, but also removes the pieces of a password that the shell has split into several
+// arguments, or that a parser has split at a comma.
 func HideArguments(text string, args []string) string {
 	var groups []string // An unquoted connection string ends at the next flag or URL.
 	for i, arg := range args {

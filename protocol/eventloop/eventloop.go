@@ -20,7 +20,8 @@ func AllowOneProc() { oneProcAllowed.Store(true) }
 // Listen and Adopt.
 func AvoidIOUring() { ringDisabled.Store(true) }
 
-// UsesIOUring reports whether the event loop batches its reads and writes with io_uring. The result is valid after Listen.
+// UsesIOUring reports whether the event loop batches its reads and writes with io_uring. The result is valid
+// after Listen.
 func UsesIOUring() bool { return ringMade.Load() }
 
 // Acceptor is a listener that accepts connections directly on the event loop's goroutines. This avoids waking

@@ -114,7 +114,8 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 			switch {
 			case err == nil:
 			case err != ErrWouldBlock:
-				l.socket.poller = nil // The caller of AcceptAll takes the socket back, so this poller is no longer serving it.
+				// The caller of AcceptAll takes the socket back, so this poller is no longer serving it.
+				l.socket.poller = nil
 				failed <- err
 				return
 			case l.socket.Disown(serve):

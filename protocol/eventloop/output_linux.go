@@ -22,7 +22,9 @@ func (c *Conn) awaitOutput() error {
 	if err := c.control(unix.EPOLL_CTL_MOD, input|unix.EPOLLOUT); err != nil {
 		return os.NewSyscallError("epoll_ctl", err)
 	}
-	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // cannot fail, because the same operation succeeded above
+
+	// cannot fail, because the same operation succeeded above
+	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }()
 
 	ready := func() bool { return c.writable.Load() || c.writesInterrupted.Load() }
 	var err error

@@ -15,7 +15,8 @@ const (
 	maxLongWait = time.Second
 	longLine    = 128 << 10
 
-	// idleShare is the idle time that restores one unit of credit. It limits the waits for a slow output to 1% of the time.
+	// idleShare is the idle time that restores one unit of credit. It limits the waits for a slow output to 1%
+	// of the time.
 	idleShare = 100
 )
 

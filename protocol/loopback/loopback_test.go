@@ -88,7 +88,8 @@ func TestOtherUser(t *testing.T) {
 
 // TestOtherUserAccepts checks that the owner of a listener's end is unknown until the connection is accepted.
 func TestOtherUserAccepts(t *testing.T) {
-	pair(t, "127.0.0.1:0", "127.0.0.1", func(f func()) { otheruser.Do(t, f) }) // This skips the test where it cannot run.
+	// This skips the test where it cannot run.
+	pair(t, "127.0.0.1:0", "127.0.0.1", func(f func()) { otheruser.Do(t, f) })
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,13 +1,15 @@
 // Package oneproc runs the process on a single P (the Go scheduler's logical processor) while that is cheaper.
 //
 // A Raft log entry or a request to another node passes through about ten goroutines. While Go has an idle P, each of
-// these steps can wake a thread, which costs more than the step itself. With one P, they run back to back on one thread.
+// these steps can wake a thread, which costs more than the step itself. With one P, they run back to back
+// on one thread.
 //
 // Invariants:
 //   - The process drops to one P only after a calm period, in which round trips were frequent, one core was enough,
 //     and nothing called Leave or Hold. An idle process, or one that answers from memory, keeps all of its Ps.
 //   - Work that can occupy a CPU for long calls Leave, Hold or Beside first, because Go would let it run for 10 ms
-//     before it served a client. Work that fails to do so shows up as CPU usage, which ends the mode within five checks.
+//     before it served a client. Work that fails to do so shows up as CPU usage, which ends the mode within
+//     five checks.
 //   - No timer runs while round trips are rare.
 //
 // All package-level functions are safe for concurrent use. The number of Ps never changes unless Start has been called.
@@ -28,11 +30,11 @@ import (
 
 const (
 	checkInterval = 20 * time.Millisecond
-	// calmChecks is the number of consecutive calm checks after which the process drops to one P. Changing the number of
-	// Ps stops the world, so it must stay rare.
+	// calmChecks is the number of consecutive calm checks after which the process drops to one P. Changing the number
+	// of Ps stops the world, so it must stay rare.
 	calmChecks = 5
-	// Round trips are frequent if their costs add up to frequentCost within frequentSpan. The threshold is 100 log appends
-	// or 400 messages per second, which is well above the traffic of an idle cluster.
+	// Round trips are frequent if their costs add up to frequentCost within frequentSpan. The threshold is 100 log
+	// appends or 400 messages per second, which is well above the traffic of an idle cluster.
 	frequentCost = 64
 	frequentSpan = 160 * time.Millisecond
 	// maxUsage is the CPU usage, in cores, above which one P limits the throughput. The same load costs more on several
@@ -107,8 +109,8 @@ func Hold() { process.hold() }
 // Release ends the effect of one call of Hold.
 func Release() { process.holds.Add(-1) }
 
-// Beside calls f, which computes or blocks for a few milliseconds, with a P of its own. Unlike Hold, it does not end the
-// mode, so it suits work that recurs within a calm period. While the mode is active, it stops the world twice.
+// Beside calls f, which computes or blocks for a few milliseconds, with a P of its own. Unlike Hold, it does not end
+// the mode, so it suits work that recurs within a calm period. While the mode is active, it stops the world twice.
 func Beside(f func()) { process.beside(f) }
 
 func (g *governor) beside(f func()) {

@@ -45,7 +45,8 @@ func simulate(t *testing.T, f func(*machine)) {
 // load makes a round trip after each interval for the given time, and uses the given number of cores.
 func (m *machine) load(span, interval time.Duration, cores float64) {
 	for range span / interval {
-		// The governor runs at the same virtual instants. Let it finish first, or its samples would vary from run to run.
+		// The governor runs at the same virtual instants. Let it finish first, or its samples would vary
+		// from run to run.
 		m.count(Append)
 		synctest.Wait()
 		m.used.Add(int64(cores * float64(interval)))

@@ -52,7 +52,8 @@ func IsInvisible(c rune) bool {
 		!unicode.Is(unicode.Prepended_Concatenation_Mark, c)
 }
 
-// joins reports whether c is a joiner or a tag that changes how the previous character looks, as in Persian or an emoji.
+// joins reports whether c is a joiner or a tag that changes how the previous character looks, as in Persian
+// or an emoji.
 func joins(previous, c rune) bool {
 	const firstShaped, firstTag, lastTag = '\u0600', '\U000e0020', '\U000e007f'
 	return (unicode.Is(unicode.Join_Control, c) || (c >= firstTag && c <= lastTag)) &&

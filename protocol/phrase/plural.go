@@ -28,7 +28,8 @@ func GroupedCount(n int64, noun string) string {
 // Listed is the maximum number of names that List shows.
 const Listed = 3
 
-// List joins a few names with the separator. If there are more, it joins the first ones with commas, and counts the others.
+// List joins a few names with the separator. If there are more, it joins the first ones with commas, and
+// counts the others.
 func List(names []string, separator string) string {
 	if len(names) <= Listed {
 		return strings.Join(names, separator)

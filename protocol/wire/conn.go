@@ -170,7 +170,8 @@ func (c *Conn) Hangup() error {
 	half, ok := c.net.(interface{ CloseWrite() error })
 	if ok && c.desynced && err == nil && half.CloseWrite() == nil {
 		_ = c.net.SetReadDeadline(time.Now().Add(lingerTime))
-		_, _ = io.CopyN(io.Discard, c.net, lingerBytes) // stops at EOF, the deadline or the size limit; none is an error
+		// stops at EOF, the deadline or the size limit; none is an error
+		_, _ = io.CopyN(io.Discard, c.net, lingerBytes)
 	}
 
 	c.in.release()

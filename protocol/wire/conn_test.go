@@ -78,7 +78,8 @@ func TestOversizeMessage(t *testing.T) {
 
 	go func() {
 		defer close(sent)
-		_, _ = conn.Write(join(ordinary, message('Q', strings.Repeat("x", 100_000)))) // the server may close the connection first
+		// The server may close the connection first.
+		_, _ = conn.Write(join(ordinary, message('Q', strings.Repeat("x", 100_000))))
 	}()
 
 	got := transcript(conn, func(string) bool { return false })

@@ -29,10 +29,11 @@ func bufferPool(size int) *sync.Pool {
 //
 // An idle connection holds no buffer if it uses the event loop, and a small one otherwise.
 type input struct {
-	src    io.Reader
-	loop   *eventloop.Conn // the socket beneath src (or src itself without TLS); nil without an event loop
-	buf    []byte          // buf[r:w] holds the unconsumed bytes
-	lent   *[]byte         // the pointer that sync.Pool.Get returned for buf, kept for Put; nil if buf is not from a pool
+	src  io.Reader
+	loop *eventloop.Conn // the socket beneath src (or src itself without TLS); nil without an event loop
+	buf  []byte          // buf[r:w] holds the unconsumed bytes
+	// The pointer that sync.Pool.Get returned for buf, kept for Put; nil if buf is not from a pool.
+	lent   *[]byte
 	from   *sync.Pool
 	r, w   int
 	small  []byte // permanently owned small buffer; nil with an event loop

@@ -61,7 +61,8 @@ type TagRequest struct {
 // fails with 40P01 (deadlock_detected).
 func (a *Allocator) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r TagRequest) (bool, error) {
 	if err := a.Confirm(ctx); err != nil {
-		return false, err // This node may have been deposed, and a new leader may have granted the lock to another session.
+		// This node may have been deposed, and a new leader may have granted the lock to another session.
+		return false, err
 	}
 
 	var timeout <-chan time.Time

@@ -159,8 +159,8 @@ func TestTaggedLocksDeadlock(t *testing.T) {
 	})
 }
 
-// TestTaggedLocksGrace checks that a new leader grants locks to their previous holders first, and to other sessions only
-// after the grace period.
+// TestTaggedLocksGrace checks that a new leader grants locks to their previous holders first, and to other sessions
+// only after the grace period.
 func TestTaggedLocksGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(Config{Now: func() time.Duration { return 0 }})

@@ -21,8 +21,8 @@ func cachedBlocks(t *testing.T) (*fakeLog, *Sequence, func() Returned) {
 	}
 }
 
-// TestReturnDoesNotMoveALockedSequence checks the position that the holder of the lock has read. A skip that was computed
-// from it would otherwise end too early.
+// TestReturnDoesNotMoveALockedSequence checks the position that the holder of the lock has read. A skip that was
+// computed from it would otherwise end too early.
 func TestReturnDoesNotMoveALockedSequence(t *testing.T) {
 	l, s, ahead := cachedBlocks(t)
 	block := ahead()
@@ -38,7 +38,8 @@ func TestReturnDoesNotMoveALockedSequence(t *testing.T) {
 	}
 }
 
-// TestNewEpochForgetsReturnedBlocks checks a block that was waiting for a later one when setval declared its values used.
+// TestNewEpochForgetsReturnedBlocks checks a block that was waiting for a later one when setval declared its
+// values used.
 func TestNewEpochForgetsReturnedBlocks(t *testing.T) {
 	_, s, ahead := cachedBlocks(t)
 	waiting := ahead()

@@ -52,7 +52,8 @@ func TestStartBlock(t *testing.T) {
 			t.Errorf("got %+v, %v", b, err)
 		}
 
-		s = l.create("unused", nil) // A value may have been reserved for the withdrawn request, and would be served at once.
+		// A value may have been reserved for the withdrawn request, and would be served at once.
+		s = l.create("unused", nil)
 		deposed := start(t.Context())
 		l.a.Stop()
 		<-woken

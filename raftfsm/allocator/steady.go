@@ -2,9 +2,10 @@ package allocator
 
 import "time"
 
-// Under light load, a sequence at first reserves exactly what PostgreSQL logs, so that a short session finds the same value
-// after a crash. Every 33rd call then waits for the Raft log. Once the sequence is in steady use, it instead tops its
-// reservation up to 32 values whenever half of them are used. A crash still skips at most 32, and log_cnt is unaffected.
+// Under light load, a sequence at first reserves exactly what PostgreSQL logs, so that a short session finds the
+// same value after a crash. Every 33rd call then waits for the Raft log. Once the sequence is in steady use, it
+// instead tops its reservation up to 32 values whenever half of them are used. A crash still skips at most 32, and
+// log_cnt is unaffected.
 //
 // Use is steady once it has fallen into steadySlots different slots of time, and early refills begin with the next
 // reservation. That takes two to four seconds at ten or more calls per second, and 34 calls at a lower rate. A few

@@ -111,9 +111,11 @@ func TestShortSessionReservesLikePostgres(t *testing.T) {
 			l := slowLog(t)
 			s := l.create("s", nil)
 			callFor(t, l, s, 20, 5*time.Second)
-			_, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}) // The earlier use no longer counts.
+			// The earlier use no longer counts.
+			_, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1})
 			must.OK(t, err)
-			time.Sleep(time.Until(time.Now().Truncate(activitySlot).Add(activitySlot))) // No statement straddles two slots.
+			// No statement straddles two slots.
+			time.Sleep(time.Until(time.Now().Truncate(activitySlot).Add(activitySlot)))
 
 			for range c.statements {
 				for range c.calls {

@@ -132,7 +132,8 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 			}
 
 			time.Sleep(time.Millisecond)
-			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34, false)) }) // more than the reserved second
+			// more than the reserved second
+			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34, false)) })
 
 			_, reserved := l.a.Refilled()
 			uses := l.a.Uses()

@@ -10,11 +10,12 @@ import (
 
 // Use holds a sequence's usage statistics since the previous call of Allocator.Uses.
 type Use struct {
-	ID        engine.SequenceID
-	Position  engine.Position // The sequence's current position in the leader's memory.
-	Allocated int64           // Number of values allocated, minus the unused values that nodes gave back from their caches.
-	Returned  int64           // Number of values that nodes gave back from their caches and that could not be reused.
-	LastOwner uint64          // Session that received the last value; 0 if unknown.
+	ID       engine.SequenceID
+	Position engine.Position // The sequence's current position in the leader's memory.
+	// Number of values allocated, minus the unused values that nodes gave back from their caches.
+	Allocated int64
+	Returned  int64  // Number of values that nodes gave back from their caches and that could not be reused.
+	LastOwner uint64 // Session that received the last value; 0 if unknown.
 	// Cached is the number of values that went to the node caches of an offline sequence, minus the values that nodes
 	// have used or given back. Sessions therefore received Allocated - Cached values.
 	Cached int64

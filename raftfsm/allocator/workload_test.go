@@ -51,7 +51,9 @@ func (a *auditor) check() {
 		Max:       def.Params.Max,
 		Resets:    true,
 	}
-	if err := history.Check(s, a.calls.Calls()).Err(); err != nil { // The allocator itself has no caches, so the order is strict.
+
+	// The allocator itself has no caches, so the order is strict.
+	if err := history.Check(s, a.calls.Calls()).Err(); err != nil {
 		a.t.Error(err)
 	}
 
@@ -152,7 +154,8 @@ func TestWorkload(t *testing.T) {
 					a.began = l.position(a.s.id)
 				}
 
-				runRound(t, random, l, audits, sessions, 600+min(prelog, 5000), clean) // Small reservations make operations slow.
+				// Small reservations make operations slow.
+				runRound(t, random, l, audits, sessions, 600+min(prelog, 5000), clean)
 				l.lead(prelog)
 				for _, a := range audits {
 					a.s = l.a.Sequence(a.s.id)

@@ -84,8 +84,8 @@
 // record after a failover is no proof.
 //
 // archive.TestModel runs these functions in every interleaving of two clusters, two servers and four faults. It checks
-// that no value repeats and no healthy cluster is fenced, apart from the risks that docs/guarantee.md lists, and that an
-// outdated cluster stays stopped. archive.TestModelFindsMistakes removes one rule at a time. Raft, snapshots and DDL
+// that no value repeats and no healthy cluster is fenced, apart from the risks that docs/guarantee.md lists, and that
+// an outdated cluster stays stopped. archive.TestModelFindsMistakes removes one rule at a time. Raft, snapshots and DDL
 // are left to the simulation.
 package archive
 

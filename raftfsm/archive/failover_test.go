@@ -38,8 +38,8 @@ func (b *syncBuffer) has(text string) bool {
 	return strings.Contains(b.text.String(), text)
 }
 
-// withPair runs a test after the key has returned 1 and 2. Host b is a promoted copy that nobody can reach yet. It lacks
-// the second value if "lags" is true.
+// withPair runs a test after the key has returned 1 and 2. Host b is a promoted copy that nobody can reach yet. It
+// lacks the second value if "lags" is true.
 func withPair(t *testing.T, lags bool, test func(*testing.T, pair)) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.start().populate().wantKeys(1, 1)

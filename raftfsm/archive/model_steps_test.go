@@ -215,8 +215,9 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 	return true
 }
 
-// hidesEvidence reports a remaining risk: an outdated cluster is not fenced if it goes on with its own server or a promoted
-// standby, while the records that it lacks are lost, unreachable, or on a branch that began while it was still writing.
+// hidesEvidence reports a remaining risk: an outdated cluster is not fenced if it goes on with its own server or a
+// promoted standby, while the records that it lacks are lost, unreachable, or on a branch that began while it was
+// still writing.
 func (w *world) hidesEvidence(p *modelProcess, v view, chosen candidate) bool {
 	h := model{}.history(p, true)
 	shown := slices.ContainsFunc(v.copies, func(c candidate) bool {
@@ -330,8 +331,8 @@ func (m model) restore(w *world) bool {
 	return true
 }
 
-// rehearse restores the archive on the promoted standby, while the first process uses the primary. The new cluster has no
-// clients, so only its record matters. No other cluster follows it.
+// rehearse restores the archive on the promoted standby, while the first process uses the primary. The new cluster has
+// no clients, so only its record matters. No other cluster follows it.
 func (w *world) rehearse() bool {
 	first := &w.processes[0]
 	host := &w.hosts[1]

@@ -153,8 +153,8 @@ func (w *world) hasPrimary() bool {
 	return slices.ContainsFunc(w.hosts[:], func(h modelHost) bool { return h.up && h.timeline != 0 })
 }
 
-// history returns what a process knows. The parameter "paused" is true if Timeout has passed since its last append. It has
-// for an outdated process, because nobody reverts or replaces a cluster so quickly.
+// history returns what a process knows. The parameter "paused" is true if Timeout has passed since its last append. It
+// has for an outdated process, because nobody reverts or replaces a cluster so quickly.
 func (m model) history(p *modelProcess, paused bool) history {
 	h := history{cluster: name(p.cluster), wrote: int64(p.wrote), followed: p.followed, named: true}
 	h.writing = p.followed && !p.outdated && !paused && !m.forgetsWriting

@@ -12,7 +12,8 @@ import (
 	"seqd/raftfsm/archive/memstore"
 )
 
-// endpoint is one address for changing servers. Like a proxy, it leaves the connection of the appends alone when it moves.
+// endpoint is one address for changing servers. Like a proxy, it leaves the connection of the appends alone
+// when it moves.
 type endpoint struct {
 	*memstore.Faulty // The first server, which provides the remaining methods.
 	server, open     atomic.Pointer[memstore.Faulty]

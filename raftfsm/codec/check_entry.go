@@ -8,9 +8,9 @@ import (
 )
 
 // CheckEntry returns the error that DecodeEntry would return for an entry that is damaged or that a newer release
-// wrote. It decodes only the header of a command or a chunk, which can hold thousands of objects or keys. That is enough,
-// because in every format the checksum covers all stored bytes, and a newer release marks its additions with a newer
-// version or type.
+// wrote. It decodes only the header of a command or a chunk, which can hold thousands of objects or keys. That is
+// enough, because in every format the checksum covers all stored bytes, and a newer release marks its additions with a
+// newer version or type.
 func CheckEntry(b []byte) error {
 	version, typ, body, err := splitEntry(b)
 	if err != nil {

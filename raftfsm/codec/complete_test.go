@@ -283,14 +283,17 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 		set.walk(reflect.ValueOf(w))
 	}
 
-	set.walk(reflect.ValueOf(everyOption()))                                      // TestOptionsNeedTheirFormat checks their round trip
-	set.walk(reflect.ValueOf(localeDatabase()))                                   // see TestLocalesAndExtensionTypesNeedTheirFormat
+	// TestOptionsNeedTheirFormat checks their round trip
+	set.walk(reflect.ValueOf(everyOption()))
+	// see TestLocalesAndExtensionTypesNeedTheirFormat
+	set.walk(reflect.ValueOf(localeDatabase()))
 	set.walk(reflect.ValueOf(kindsCluster()))                                     // see TestSnapshotKeepsKeys
 	set.walk(reflect.ValueOf([]engine.Write{someFunction(), someTrigger(20010)})) // see TestGoldenSnapshots
 	set.walk(reflect.ValueOf(offlineCluster()))                                   // see TestSnapshotKeepsOfflineState
 	set.walk(reflect.ValueOf(originCluster()))                                    // see TestGoldenSnapshots
-	set.walk(reflect.ValueOf(Cluster{Hash: 1}))                                   // see raftfsm.TestHistorySurvivesASnapshot
-	set.walk(reflect.ValueOf(uniqueCluster()))                                    // see TestSnapshotKeepsUniqueRequests
+	// see raftfsm.TestHistorySurvivesASnapshot
+	set.walk(reflect.ValueOf(Cluster{Hash: 1}))
+	set.walk(reflect.ValueOf(uniqueCluster())) // see TestSnapshotKeepsUniqueRequests
 
 	for _, w := range append(everyKind()[:3], offlineSequence(30)) {
 		set.walk(reflect.ValueOf(w.(*engine.PutSequence).Sequence))

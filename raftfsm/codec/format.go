@@ -37,7 +37,8 @@ func FormatOf(e Entry) uint64 {
 }
 
 func formatOfContent(e Entry) uint64 {
-	switch c := e.Command.(type) { // The most frequent entries come first, because they need none of the searches below.
+	// The most frequent entries come first, because they need none of the searches below.
+	switch c := e.Command.(type) {
 	case *engine.Reserve:
 		return engine.SequencesFormat
 	case *engine.Allocate:
@@ -343,8 +344,8 @@ func changesKeys(e Entry) bool {
 
 var errFunctions = errors.New("the catalog contains functions or triggers, which require snapshot version 9")
 
-// needsFunctions reports whether an object requires engine.FunctionsFormat. An expression or a view that calls a function
-// needs no check, because it cannot exist without that function.
+// needsFunctions reports whether an object requires engine.FunctionsFormat. An expression or a view that calls a
+// function needs no check, because it cannot exist without that function.
 func needsFunctions(o engine.Object) bool {
 	switch o := o.(type) {
 	case *engine.Function:

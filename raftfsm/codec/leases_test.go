@@ -31,8 +31,8 @@ func (w *world) changeLease(rng *rand.Rand, database engine.OID) {
 	w.apply(tx.Commit())
 }
 
-// TestLeasesCountInEveryCopy checks the size of the catalog while databases with leases are copied, changed and dropped,
-// and after a restart from a snapshot.
+// TestLeasesCountInEveryCopy checks the size of the catalog while databases with leases are copied, changed and
+// dropped, and after a restart from a snapshot.
 func TestLeasesCountInEveryCopy(t *testing.T) {
 	var sizer engine.CatalogSizer
 	w := newWorld(t)

@@ -30,7 +30,8 @@ type decoded struct {
 }
 
 const (
-	pipelineBatch   = 256 // records per batch; sending each record over the channel separately would cost more than restoring it
+	// records per batch; sending each record over the channel separately would cost more than restoring it
+	pipelineBatch   = 256
 	pipelineBatches = 4
 )
 

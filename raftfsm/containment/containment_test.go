@@ -196,8 +196,8 @@ func (f *fake) compact(at EntryID) {
 	must.OK(f.t, f.fsm.Restore(in))
 }
 
-// newCluster returns nodes that have applied sampleLog. The nodes named in wrong have skipped an entry. The first node can
-// reach all others.
+// newCluster returns nodes that have applied sampleLog. The nodes named in wrong have skipped an entry. The first node
+// can reach all others.
 func newCluster(t *testing.T, ids, wrong string) (nodes []*fake) {
 	for _, id := range strings.Split(ids, "") {
 		applied := []uint64{1, 2, 3, 4}
@@ -225,7 +225,8 @@ func (f *fake) request(at EntryID, confirmed bool) peer.CompareRequest {
 	}
 }
 
-// TestFingerprintIsExactOrMissing asks followers in every state that they can pass through, and some that have gone wrong.
+// TestFingerprintIsExactOrMissing asks followers in every state that they can pass through, and some that
+// have gone wrong.
 func TestFingerprintIsExactOrMissing(t *testing.T) {
 	const same, missing, other = "same", "missing", "other"
 	log := sampleLog(t, "ABC", engine.ChecksFormat)

@@ -199,7 +199,8 @@ func (c *Checker) compute(ctx context.Context) {
 		c.sum = sum
 		c.compared = nil
 		c.next = now.Add(Interval)
-		c.rested = now.Add(2*pollInterval + restFactor*now.Sub(began)) // The other members need time to fetch the digest.
+		// The other members need time to fetch the digest.
+		c.rested = now.Add(2*pollInterval + restFactor*now.Sub(began))
 	}
 }
 

@@ -162,6 +162,7 @@ func TestAbsentMember(t *testing.T) {
 			c.lagging = true
 			c.data = "other"
 		}, Interval, 3, "")
-		x.step(t, func() { c.lagging, c.applied = false, 4 }, time.Minute, 4, "ABC") // A snapshot has skipped the marker.
+		// A snapshot has skipped the marker.
+		x.step(t, func() { c.lagging, c.applied = false, 4 }, time.Minute, 4, "ABC")
 	})
 }

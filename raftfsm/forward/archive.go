@@ -38,7 +38,8 @@ func (b *Backend) LastChanges() (catalog, all uint64) { return b.node.LastChange
 // Redefinitions returns the DDL that this node has applied, and that may not be archived.
 func (b *Backend) Redefinitions() engine.Redefinitions { return b.node.Redefinitions() }
 
-// AwaitArchived waits until the log is archived up to index. It fails with 58030 (io_error) if the archive is unavailable.
+// AwaitArchived waits until the log is archived up to index. It fails with 58030 (io_error) if the archive is
+// unavailable.
 func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {
 	if index <= b.Archived() {
 		return nil
@@ -69,8 +70,8 @@ func (s *Server) archived(ctx context.Context, q *request) ([]byte, error) {
 	return binary.AppendUvarint(nil, max(q.size, min(applied, s.node.Archived()))), err
 }
 
-// archiveWait returns the time by which the archive extends the timeout of a call. The leader must give up first, because
-// only it knows whether a change was proposed.
+// archiveWait returns the time by which the archive extends the timeout of a call. The leader must give up first,
+// because only it knows whether a change was proposed.
 func (b *Backend) archiveWait() time.Duration {
 	if !attached(b.node) {
 		return 0
@@ -78,6 +79,6 @@ func (b *Backend) archiveWait() time.Duration {
 	return archive.Timeout
 }
 
-// topUpTimeout limits how long a sequence that waits for the archive delays the other refills of its batch. Its values stay
-// reserved for the next request.
+// topUpTimeout limits how long a sequence that waits for the archive delays the other refills of its batch. Its values
+// stay reserved for the next request.
 const topUpTimeout = 250 * time.Millisecond

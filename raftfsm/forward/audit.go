@@ -27,10 +27,11 @@ import (
 // auditBuffer collects the newest allocation records of this node's sessions. From here they are moved to the
 // outbox, the queue of records to send to the leader.
 type auditBuffer struct {
-	mu        sync.Mutex
-	records   map[engine.SequenceID][]engine.AllocationRecord // Buffered records, by sequence. Sequence.Took adds to them.
-	drainedAt int64                                           // Time of the last drainAudit call, in Unix milliseconds.
-	count     int                                             // Number of buffered records.
+	mu sync.Mutex
+	// Buffered records, by sequence. Sequence.Took adds to them.
+	records   map[engine.SequenceID][]engine.AllocationRecord
+	drainedAt int64 // Time of the last drainAudit call, in Unix milliseconds.
+	count     int   // Number of buffered records.
 
 	stored  auditSize
 	writing sync.Mutex // Held during writeAudit.

@@ -23,8 +23,8 @@ const (
 // MinAuditMemory returns the lowest limit for the stored records, in bytes. It is in addition to --catalog-memory.
 func MinAuditMemory(catalogMemory int64) int64 { return catalogMemory / 16 }
 
-// auditLimit returns the limit for the stored records, in bytes. They may use half of --catalog-memory, but yield to the
-// object definitions, which have the given size.
+// auditLimit returns the limit for the stored records, in bytes. They may use half of --catalog-memory, but yield to
+// the object definitions, which have the given size.
 func auditLimit(catalogMemory, definitions int64) int64 {
 	return max(MinAuditMemory(catalogMemory), min(catalogMemory/2, catalogMemory-definitions))
 }

@@ -63,8 +63,8 @@ func (b *Backend) sendExpected() {
 	sendBatches(context.Background(), b, &b.expected.queue, maxExpected, b.waitLimit, b.announceExpected)
 }
 
-// announceExpected sends a kindExpect request, and completes the batch whatever the result. It bypasses Backend.ask, which
-// would conclude from a rejection that the leader does not support kindExecute either.
+// announceExpected sends a kindExpect request, and completes the batch whatever the result. It bypasses Backend.ask,
+// which would conclude from a rejection that the leader does not support kindExecute either.
 func (b *Backend) announceExpected(
 	r *route, batch []*gather.Ticket[engine.SequenceID],
 ) (failed []*gather.Ticket[engine.SequenceID], _ error) {

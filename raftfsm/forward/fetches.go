@@ -12,7 +12,8 @@ import (
 // run-length encoded, so a thousand consecutive values take a single run. Each run starts with one of these tags,
 // followed by the number of results that the run covers.
 const (
-	runValues   byte = 0 // Success; followed by the number of values in each result, the first value, the increment and the epoch.
+	// Success; followed by the number of values in each result, the first value, the increment and the epoch.
+	runValues   byte = 0
 	runBlocked  byte = 1 // The sequence is locked; each session must retry separately, with a kindNextAlone request.
 	runRejected byte = 2 // Failure; followed by the error.
 	runAgain    byte = 3 // Retry on the next leader.

@@ -56,8 +56,8 @@ func TestFollowerChecksFormat(t *testing.T) {
 	}
 }
 
-// checksRecorder is a Client that records the field Seen of each setval. If old is set, it rejects that field as a leader
-// of an earlier release does.
+// checksRecorder is a Client that records the field Seen of each setval. If old is set, it rejects that field as a
+// leader of an earlier release does.
 type checksRecorder struct {
 	Client
 	old  bool

@@ -180,8 +180,8 @@ func (g *gateways) free(owners []uint64) {
 	}
 }
 
-// unlock releases a session's sequence locks, unless the request has been abandoned. It holds g.mu from the check to the
-// release, so that the session's next lock request cannot come in between.
+// unlock releases a session's sequence locks, unless the request has been abandoned. It holds g.mu from the check to
+// the release, so that the session's next lock request cannot come in between.
 func (g *gateways) unlock(ctx context.Context, id, owner uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -137,7 +137,8 @@ func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 // sequences lists the sequences that a session has locked, ordered by OID.
 func (l *locks) sequences(owner uint64) (list []allocator.LockedSequence) {
 	l.mu.Lock()
-	taken := l.taken[owner] // Only the session itself changes this inner map, so it can be read after the mutex is released.
+	// Only the session itself changes this inner map, so it can be read after the mutex is released.
+	taken := l.taken[owner]
 	l.mu.Unlock()
 
 	for id, x := range taken {
@@ -170,8 +171,8 @@ func (b *Backend) Unlock(owner uint64) {
 
 // awaitRelease waits until the session's asynchronous Unlock has finished. It precedes each request that can wait for a
 // lock, because that request could otherwise overtake the unlock request. A late unlock request would release a new
-// sequence lock too. And while the session waits, the leader would report a deadlock to a holder that needs the released
-// sequence.
+// sequence lock too. And while the session waits, the leader would report a deadlock to a holder that needs the
+// released sequence.
 //
 // If the unlock request cannot be delivered on the caller's route r, awaitRelease fails as if there were no leader. The
 // caller's own rules for that case then limit the wait.

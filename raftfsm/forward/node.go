@@ -53,7 +53,8 @@ type Node interface {
 	DiskDelay() time.Duration
 	// Stranded reports whether this node cannot allocate values although other nodes possibly can.
 	Stranded() bool
-	// OutOfSpace reports whether this node waits for disk space, and whether full disks leave the cluster without a leader.
+	// OutOfSpace reports whether this node waits for disk space, and whether full disks leave the cluster
+	// without a leader.
 	OutOfSpace() (node, cluster bool)
 	// Require reports that statements cannot run until this node has applied the given index.
 	Require(index uint64)

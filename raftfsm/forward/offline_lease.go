@@ -25,14 +25,15 @@ type offlineRenewer struct {
 	latest   uint64        // codec.OfflineState.Latest at the last renewal.
 	measured time.Duration // Clock reading at the last measurement.
 
-	tracked    map[engine.SequenceID]*Sequence // The offline sequences that the last scan found.
-	nextChange <-chan struct{}                 // The channel from Node.LastInvalidation at the last scan; each change replaces it.
+	tracked map[engine.SequenceID]*Sequence // The offline sequences that the last scan found.
+	// The channel from Node.LastInvalidation at the last scan; each change replaces it.
+	nextChange <-chan struct{}
 	scannedAt  time.Time
 }
 
 // maintainOfflineLease renews the offline lease periodically, after a leader change, and as soon as this node has
-// applied a change that the leader is waiting for. It also notices which caches need a refill. While there is no offline
-// sequence and no unconfirmed change, it only waits for the next change.
+// applied a change that the leader is waiting for. It also notices which caches need a refill. While there is no
+// offline sequence and no unconfirmed change, it only waits for the next change.
 func (b *Backend) maintainOfflineLease(ctx context.Context) {
 	m := &b.offline.renewer
 	var tick <-chan time.Time
@@ -52,7 +53,8 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 					m.route = r
 					m.latest = state.Latest
 					due = false
-					// With an offline lease, statements do not wait for the cache lease. Get that first, and keep it warm.
+					// With an offline lease, statements do not wait for the cache lease. Get that first, and
+					// keep it warm.
 					b.TryCurrent(ctx)
 					b.renewOfflineLease(ctx, r)
 					b.reviewDeferred()

@@ -168,8 +168,8 @@ func (s *Sequence) finishTopUp(t *topUp) {
 		o.limit, o.limitAt, o.epoch = t.limit, s.b.node.Now(), max(f.Epoch, s.Epoch())
 	}
 
-	// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, even on the
-	// leader (see nodeCache.toppedUp).
+	// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, even on
+	// the leader (see nodeCache.toppedUp).
 	if !s.finishRefill(f, t.serial) && t.Waiting && !o.blocked {
 		o.directUntil = k.notBefore
 	}

@@ -7,7 +7,8 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// TestMergedBlockHasOnlyItsOwnValues checks that a session's block never spans values that another session has received.
+// TestMergedBlockHasOnlyItsOwnValues checks that a session's block never spans values that another session
+// has received.
 func TestMergedBlockHasOnlyItsOwnValues(t *testing.T) {
 	one := func(v int64, epoch uint64) allocator.Fetch {
 		return allocator.Fetch{Block: sequence.Block{First: v, Last: v, Increment: 1}, Epoch: epoch}

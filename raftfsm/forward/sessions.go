@@ -13,12 +13,13 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// Sessions lists, cancels and terminates the sessions of other nodes. It calls those nodes directly, so it needs no leader.
+// Sessions lists, cancels and terminates the sessions of other nodes. It calls those nodes directly, so it
+// needs no leader.
 //
 // A signal takes two calls. The first finds the session and reads the clock of its node. The second carries a deadline
-// on that clock, and its sender does not report a failure before the deadline. A signal therefore never takes effect after
-// its sender has moved on, even if the receiver was frozen meanwhile. Like the leader lease, this relies on a clock
-// that does not stop.
+// on that clock, and its sender does not report a failure before the deadline. A signal therefore never takes effect
+// after its sender has moved on, even if the receiver was frozen meanwhile. Like the leader lease, this relies on a
+// clock that does not stop.
 type Sessions struct {
 	b       *Backend
 	members func() []Member
@@ -48,8 +49,8 @@ type SessionInfo struct {
 	Superuser bool
 }
 
-// ShareSessions lets other nodes reach this node's sessions, and returns the means to reach theirs. The function members
-// must return a new slice of all members.
+// ShareSessions lets other nodes reach this node's sessions, and returns the means to reach theirs. The function
+// members must return a new slice of all members.
 func (b *Backend) ShareSessions(members func() []Member, local LocalSessions) *Sessions {
 	s := &Sessions{
 		b:         b,
@@ -77,8 +78,8 @@ func (s *Sessions) Find(ctx context.Context, pid uint32) (*Target, error) {
 	return s.find(ctx, pid, signalRequest{})
 }
 
-// Cancel passes a client's cancel request to the node that has the session. It returns when the request has taken effect
-// or no longer can, and reports whether a session has that process ID and key.
+// Cancel passes a client's cancel request to the node that has the session. It returns when the request has taken
+// effect or no longer can, and reports whether a session has that process ID and key.
 func (s *Sessions) Cancel(ctx context.Context, pid uint32, key []byte) (bool, error) {
 	t, err := s.find(ctx, pid, signalRequest{needsKey: true, key: string(key)})
 	if t == nil {
@@ -141,8 +142,8 @@ func (s *Sessions) findLocal(pid uint32, q *signalRequest) (SessionInfo, bool) {
 	return info, true
 }
 
-// Signal cancels the session's statement, or terminates the session, and reports whether the session still existed. It must
-// be called promptly after Find. It blocks for up to signalTimeout, and cannot be interrupted.
+// Signal cancels the session's statement, or terminates the session, and reports whether the session still existed. It
+// must be called promptly after Find. It blocks for up to signalTimeout, and cannot be interrupted.
 func (t *Target) Signal(terminate bool) (bool, error) {
 	s := t.sessions
 	if t.node == (Member{}) {
@@ -171,8 +172,8 @@ func (t *Target) Signal(terminate bool) (bool, error) {
 		WithHint("The signal may have been delivered. Check pg_stat_activity before you retry.")
 }
 
-// Activity passes the result of LocalSessions.Activity of every other node to decode. It returns a warning for each node
-// whose sessions are missing. It fails only if ctx is done.
+// Activity passes the result of LocalSessions.Activity of every other node to decode. It returns a warning for each
+// node whose sessions are missing. It fails only if ctx is done.
 func (s *Sessions) Activity(ctx context.Context, decode func([]byte) error) (warnings []*sqlstate.Error, err error) {
 	for _, c := range s.callAll(s.others(), kindActivity, request{}) {
 		r, err := c.await(ctx)

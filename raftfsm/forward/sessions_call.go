@@ -9,14 +9,14 @@ import (
 const (
 	// signalTimeout limits each of the two calls of a signal.
 	signalTimeout = 2 * time.Second
-	// listTimeout limits a call for pg_stat_activity or pg_locks. A node that fails to answer any call in this time counts
-	// as unresponsive for unresponsiveFor, or until it answers.
+	// listTimeout limits a call for pg_stat_activity or pg_locks. A node that fails to answer any call in this time
+	// counts as unresponsive for unresponsiveFor, or until it answers.
 	listTimeout     = time.Second
 	unresponsiveFor = 5 * time.Second
 	// unresponsiveListWait is how long pg_stat_activity and pg_locks wait for an unresponsive node.
 	unresponsiveListWait = 100 * time.Millisecond
-	// maxCancelLookups is the number of calls to one node above which cancel requests are not passed on to it. These requests
-	// come from unauthenticated clients, and each holds a connection.
+	// maxCancelLookups is the number of calls to one node above which cancel requests are not passed on to it. These
+	// requests come from unauthenticated clients, and each holds a connection.
 	maxCancelLookups = 512
 )
 
@@ -26,14 +26,15 @@ var (
 	errNotHandled   = errors.New("the node did not handle the request")
 )
 
-// peerLoad limits the calls that wait for one node. An unresponsive node gets one call at a time, and others fail at once.
+// peerLoad limits the calls that wait for one node. An unresponsive node gets one call at a time, and others
+// fail at once.
 type peerLoad struct {
 	calls             int
 	unresponsiveUntil time.Time
 }
 
-// directCall is a call to one node, which is never resent. It has its own goroutine and context, because only a session's own
-// goroutine may wait on the session's context.
+// directCall is a call to one node, which is never resent. It has its own goroutine and context, because only a
+// session's own goroutine may wait on the session's context.
 type directCall struct {
 	to     Member
 	giveUp <-chan time.Time // Ends the wait, but not the call; may be nil.

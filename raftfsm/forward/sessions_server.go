@@ -99,7 +99,8 @@ func (s *Server) activity(context.Context, *request) ([]byte, error) {
 
 // lockTable encodes the result of Sessions.LeaderLocks.
 func (s *Server) lockTable(_ context.Context, q *request) ([]byte, error) {
-	sender := s.gateways.owner(q.gateway, 0) // XOR swaps the high bits of the sender's owners with the zeros of the leader's.
+	// XOR swaps the high bits of the sender's owners with the zeros of the leader's.
+	sender := s.gateways.owner(q.gateway, 0)
 	list := s.node.Locks()
 	b := binary.AppendUvarint(nil, uint64(len(list)))
 	for _, l := range list {

@@ -144,7 +144,8 @@ func TestDirectValueOvertakesRefill(t *testing.T) {
 
 		synctest.Wait()
 
-		// A session takes this path if it has waited for several refills in vain, or if the order was strict when it began.
+		// A session takes this path if it has waited for several refills in vain, or if the order was strict
+		// when it began.
 		_, _, pending, _ := s.startForwarded(t.Context(), 2, 1, nil)
 		direct, _, err := pending.Wait(t.Context())
 		if err != nil || direct.First == 1 {

@@ -80,8 +80,8 @@ func TestAdvisoryLocksAcrossLeaders(t *testing.T) {
 	})
 }
 
-// TestAdvisoryLocksLost checks that a session on a partitioned node is notified of a lost lock before another session can
-// acquire it.
+// TestAdvisoryLocksLost checks that a session on a partitioned node is notified of a lost lock before another session
+// can acquire it.
 func TestAdvisoryLocksLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
@@ -107,8 +107,8 @@ func TestAdvisoryLocksLost(t *testing.T) {
 	})
 }
 
-// TestAdvisoryLocksOfUnreachableNodeExpire checks that the leader releases a lock in either mode when its lease expires, and not
-// earlier.
+// TestAdvisoryLocksOfUnreachableNodeExpire checks that the leader releases a lock in either mode when its lease
+// expires, and not earlier.
 func TestAdvisoryLocksOfUnreachableNodeExpire(t *testing.T) {
 	for _, exclusive := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

@@ -20,8 +20,8 @@ func (c *fakeCluster) delayUnlocks(d time.Duration) {
 	})
 }
 
-// TestLateUnlockCausesNoDeadlock lets a follower's session release a sequence, and then wait for another lock. The holder
-// of that lock then locks the sequence, while the unlock request is still in transit.
+// TestLateUnlockCausesNoDeadlock lets a follower's session release a sequence, and then wait for another lock. The
+// holder of that lock then locks the sequence, while the unlock request is still in transit.
 func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 	const waiter, holder = 7, 8
 
@@ -148,8 +148,8 @@ func TestLateUnlockSparesLocalLock(t *testing.T) {
 	})
 }
 
-// TestRejectedUnlockIsRepeated has a leader that keeps its locks, but answers "not serving" once. It does so if it has not
-// applied the log as far as the follower in time.
+// TestRejectedUnlockIsRepeated has a leader that keeps its locks, but answers "not serving" once. It does so if it has
+// not applied the log as far as the follower in time.
 func TestRejectedUnlockIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
@@ -194,8 +194,8 @@ func TestUndeliveredUnlockBlocksNoOfflineCall(t *testing.T) {
 	})
 }
 
-// TestUnlockSurvivesRouteChange releases a lock while the follower has briefly lost its route to the leader, which keeps
-// serving. The session's next transaction must not inherit the lock.
+// TestUnlockSurvivesRouteChange releases a lock while the follower has briefly lost its route to the leader, which
+// keeps serving. The session's next transaction must not inherit the lock.
 func TestUnlockSurvivesRouteChange(t *testing.T) {
 	for name, detour := range map[string]string{"no leader": "", "another node": "2"} {
 		t.Run(name, func(t *testing.T) {
@@ -267,8 +267,8 @@ func TestUnlockFollowsFailover(t *testing.T) {
 	}
 }
 
-// TestOfflineCallWaitsAfterFailover releases a lock during an outage. Once there is a leader again, the failures of that
-// unlock request are no reason to ignore the lock on an offline sequence.
+// TestOfflineCallWaitsAfterFailover releases a lock during an outage. Once there is a leader again, the failures of
+// that unlock request are no reason to ignore the lock on an offline sequence.
 func TestOfflineCallWaitsAfterFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, handles := offlineCluster(t, 3, nil)

@@ -10,11 +10,11 @@ const (
 	// request, the pause ends after maxPause.
 	pauseBatches = 3
 	maxPause     = 2 * time.Millisecond
-	// A pause is useful if it attracts half of the missing requests, and they arrive at least burstFactor times as fast as
-	// requests did during the last batch. Independent clients also fill any pause, but only at their usual rate.
+	// A pause is useful if it attracts half of the missing requests, and they arrive at least burstFactor times as fast
+	// as requests did during the last batch. Independent clients also fill any pause, but only at their usual rate.
 	burstFactor = 3
-	// If batches take less than slowBatch, a pause is also useful if it attracts worthwhile requests at any rate. The CPU
-	// then limits how fast a large crowd of clients returns, and fewer batches leave it more time.
+	// If batches take less than slowBatch, a pause is also useful if it attracts worthwhile requests at any rate. The
+	// CPU then limits how fast a large crowd of clients returns, and fewer batches leave it more time.
 	slowBatch  = 700 * time.Microsecond
 	worthwhile = 8
 	// After useless pauses, at most 1 << maxMissed batches in a row are sent without a pause.
@@ -93,8 +93,8 @@ func (g *Group) Pause(took time.Duration) {
 	g.peak = g.waiting
 }
 
-// wasUseful judges the pause that has just ended. The arguments are the numbers of requests that were waiting at its start,
-// and that it waited for.
+// wasUseful judges the pause that has just ended. The arguments are the numbers of requests that were waiting at its
+// start, and that it waited for.
 func (g *Group) wasUseful(before, enough int) bool {
 	arrived := g.waiting - before
 	burst := time.Duration(arrived)*g.latency >= burstFactor*time.Duration(before+1)*time.Since(g.began)

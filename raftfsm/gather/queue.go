@@ -200,8 +200,8 @@ func (q *Queue[T]) Requeue(tickets []*Ticket[T]) {
 	q.requeue(tickets)
 }
 
-// Postpone is like Requeue after a delay, during which the sender continues with other batches. If the sender has exited
-// by then, Postpone calls send to replace it.
+// Postpone is like Requeue after a delay, during which the sender continues with other batches. If the sender has
+// exited by then, Postpone calls send to replace it.
 func (q *Queue[T]) Postpone(tickets []*Ticket[T], delay time.Duration, send func()) {
 	time.AfterFunc(delay, func() {
 		q.mu.Lock()

@@ -106,7 +106,8 @@ func TestAbandon(t *testing.T) {
 	}
 }
 
-// TestReuse checks that all waiters of a ticket wake, and that its next use waits for its own result and allocates nothing.
+// TestReuse checks that all waiters of a ticket wake, and that its next use waits for its own result and
+// allocates nothing.
 func TestReuse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q Queue[int]

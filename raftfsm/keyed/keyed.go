@@ -1,5 +1,5 @@
-// Package keyed holds the leader's parts of keyed allocation that are not replicated: its memory limit for keys, and the
-// clock that ages idempotent requests. The calls themselves are batched by forward.Backend.StartAllocate.
+// Package keyed holds the leader's parts of keyed allocation that are not replicated: its memory limit for keys, and
+// the clock that ages idempotent requests. The calls themselves are batched by forward.Backend.StartAllocate.
 package keyed
 
 import (

@@ -104,8 +104,9 @@ type model struct {
 	tracer
 	mistakes
 	duration, ticks, terms, requests, sets, releases, crashes int8
-	renewals                                                  int8 // Maximum number of renewals with a shorter duration.
-	out                                                       []step
+	// Maximum number of renewals with a shorter duration.
+	renewals int8
+	out      []step
 }
 
 type step = modelStep[state]

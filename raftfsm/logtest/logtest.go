@@ -23,7 +23,8 @@ type Generator struct {
 	Rows bool
 	// Keys enables commands on keys, requests and label options. These commands require log format 7.
 	Keys bool
-	// DeleteRequests adds deletions of requests, and loads that are checked for shared values. They require log format 12.
+	// DeleteRequests adds deletions of requests, and loads that are checked for shared values. They require
+	// log format 12.
 	DeleteRequests bool
 	// Offline enables commands on offline sequences. These commands require log format 9.
 	Offline bool

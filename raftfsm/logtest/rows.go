@@ -23,7 +23,8 @@ func (g *Generator) rowCommand() engine.Command {
 	tx := engine.Begin(g.store.Catalog(), database, nil)
 	for range 1 + g.rng.IntN(2) {
 		table := tables[g.rng.IntN(len(tables))].OID
-		_ = tx.RelyOn(table, g.store.Contents().Rows(database, table)) // Cannot fail, because there are no concurrent changes.
+		// Cannot fail, because there are no concurrent changes.
+		_ = tx.RelyOn(table, g.store.Contents().Rows(database, table))
 		if g.rng.IntN(20) == 0 {
 			tx.Truncate(table)
 		}

@@ -58,8 +58,8 @@ func (n *Node) announce() {
 	}
 }
 
-// addressConflict describes why the cluster cannot record this node's address, if it has that on record for another member.
-// Otherwise both results are empty.
+// addressConflict describes why the cluster cannot record this node's address, if it has that on record for another
+// member. Otherwise both results are empty.
 func (n *Node) addressConflict() (cause, remedy string) {
 	recorded := n.addressOf(n.identity.Node)
 	if n.config.Peer == nil || recorded == "" {

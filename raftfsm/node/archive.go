@@ -190,7 +190,8 @@ func withHint(err error) string {
 	return strings.TrimRight(e.Message+". "+e.Hint, ". ")
 }
 
-// checkArchive reports whether this node is a leader that has tried to give way to a node with better access to the archive.
+// checkArchive reports whether this node is a leader that has tried to give way to a node with better access to
+// the archive.
 func (w *leadershipWatcher) checkArchive() bool {
 	better := w.n.archiver.Successors()
 	if better == nil {
@@ -248,7 +249,8 @@ func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 // ArchiveStatus returns this node's view of the archive, or nil if there is none. It does no I/O.
 func (n *Node) ArchiveStatus() *peer.ArchiveStatus {
 	s := n.archiver.Status()
-	if s != nil && !n.CaughtUp() && !n.startup.joining && n.startup.target.Load() == 0 { // A serving leader records newer entries.
+	// A serving leader records newer entries.
+	if s != nil && !n.CaughtUp() && !n.startup.joining && n.startup.target.Load() == 0 {
 		s.StartIndex = n.startup.lastIndex
 	}
 	return s
@@ -266,8 +268,8 @@ func (n *Node) RestoredFromArchive() (margin uint64, ok bool) {
 	return s.Margin, s.Restored != 0
 }
 
-// Archived returns an index up to which the log is archived, or math.MaxUint64 unless the cluster is attached. It takes no
-// lock. On a follower, it can lag by a second.
+// Archived returns an index up to which the log is archived, or math.MaxUint64 unless the cluster is attached. It takes
+// no lock. On a follower, it can lag by a second.
 func (n *Node) Archived() uint64 { return n.archiver.Archived() }
 
 // LastChanges returns the log indexes of the last change to the catalog, and of the last change of any kind. They are

@@ -37,7 +37,8 @@ func (x archivedCluster) wantNoProblem() {
 	}
 }
 
-// The cluster has moved to a drill's server, which is then lost. The operator follows the hint, and begins with each node.
+// The cluster has moved to a drill's server, which is then lost. The operator follows the hint, and begins
+// with each node.
 func TestHintLeadsBackFromOutdatedArchive(t *testing.T) {
 	for _, coldStart := range testskip.Cases(t, []bool{true}, []bool{false, true}) {
 		for _, first := range testskip.Cases(t, []int{0}, []int{0, 1, 2}) {

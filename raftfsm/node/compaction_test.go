@@ -109,7 +109,8 @@ func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
 	}
 
 	before := n.raft.LastIndex()
-	n.compactor.Applied(&engine.Allocate{Calls: []engine.KeyCall{{Keys: make([]string, 1<<20-1)}}}) // One change too few.
+	// One change too few.
+	n.compactor.Applied(&engine.Allocate{Calls: []engine.KeyCall{{Keys: make([]string, 1<<20-1)}}})
 	call := engine.KeyCall{ID: id, Keys: slices.Repeat([]string{"a"}, engine.MaxAllocate)}
 	r, err := n.Propose(t.Context(), &engine.Allocate{Calls: []engine.KeyCall{call}})
 	if err != nil || r.Keys[0].Err != nil {

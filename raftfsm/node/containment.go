@@ -62,8 +62,8 @@ func (r replica) Snapshot() (raft.SnapshotMeta, error) {
 
 var errUnconfirmed = errors.New("no quorum has confirmed this node's data")
 
-// confirmState waits until a quorum has confirmed this leader's state, and reports whether it has. If not, the node steps
-// down, because another one may reach more voters or have the right state.
+// confirmState waits until a quorum has confirmed this leader's state, and reports whether it has. If not, the node
+// steps down, because another one may reach more voters or have the right state.
 func (n *Node) confirmState(barrier containment.EntryID) bool {
 	ctx, cancel := context.WithTimeoutCause(untilClosed(n.life.leaving()),
 		resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)

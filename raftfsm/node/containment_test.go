@@ -57,7 +57,8 @@ func withWrongCluster(t *testing.T, test func(*testing.T, *wrongCluster)) {
 	})
 }
 
-// allocate takes a value from whichever node serves, which must be higher than all earlier ones. Each value has a log entry.
+// allocate takes a value from whichever node serves, which must be higher than all earlier ones. Each value has
+// a log entry.
 func (x *wrongCluster) allocate() {
 	x.t.Helper()
 	v := next(x.t, x.leader().node.Load().Sequence(x.id))
@@ -194,8 +195,8 @@ func TestWrongLeaderIsOutvoted(t *testing.T) {
 	})
 }
 
-// TestWrongSnapshotDoesNotSpread lets a wrong leader and a healthy voter disagree, while the third node needs a snapshot.
-// Whichever of them sent one would be confirmed.
+// TestWrongSnapshotDoesNotSpread lets a wrong leader and a healthy voter disagree, while the third node needs a
+// snapshot. Whichever of them sent one would be confirmed.
 func TestWrongSnapshotDoesNotSpread(t *testing.T) {
 	withWrongCluster(t, func(t *testing.T, x *wrongCluster) {
 		x.c.stop(false)
@@ -215,8 +216,8 @@ func TestWrongSnapshotDoesNotSpread(t *testing.T) {
 	})
 }
 
-// TestKnownWrongNodeStaysOutOfTheWay is like TestWrongSnapshotDoesNotSpread, but B has found out in time. It remembers that
-// after a restart, when the healthy voter is down and cannot object.
+// TestKnownWrongNodeStaysOutOfTheWay is like TestWrongSnapshotDoesNotSpread, but B has found out in time. It remembers
+// that after a restart, when the healthy voter is down and cannot object.
 func TestKnownWrongNodeStaysOutOfTheWay(t *testing.T) {
 	withWrongCluster(t, func(t *testing.T, x *wrongCluster) {
 		x.c.stop(false)
@@ -249,7 +250,8 @@ func TestRepairedNodeConfirms(t *testing.T) {
 	})
 }
 
-// TestWrongMajorityDoesNotTakeOver lets both followers skip the same reservation. They would repeat the leader's values.
+// TestWrongMajorityDoesNotTakeOver lets both followers skip the same reservation. They would repeat the
+// leader's values.
 func TestWrongMajorityDoesNotTakeOver(t *testing.T) {
 	withWrongCluster(t, func(t *testing.T, x *wrongCluster) {
 		x.mislead(sabotage.Skip, x.b, x.c)
@@ -315,8 +317,8 @@ func (x otherMembers) AppendEntries(
 	return x.Network.AppendEntries(id, to, &sent, r)
 }
 
-// TestNodeWithOtherMembersIsContained makes B take itself for the only voter. It must neither elect itself, nor convince the
-// others that they were removed.
+// TestNodeWithOtherMembersIsContained makes B take itself for the only voter. It must neither elect itself, nor
+// convince the others that they were removed.
 func TestNodeWithOtherMembersIsContained(t *testing.T) {
 	var armed atomic.Bool
 	c := Config{}
@@ -460,7 +462,8 @@ func TestNoFalseAlarm(t *testing.T) {
 	})
 }
 
-// TestUpgradeStartsTheHashEverywhere raises the format of a cluster whose nodes have taken snapshots at different entries.
+// TestUpgradeStartsTheHashEverywhere raises the format of a cluster whose nodes have taken snapshots at
+// different entries.
 func TestUpgradeStartsTheHashEverywhere(t *testing.T) {
 	var log logBuffer
 	inVirtualTime(t, Config{Logger: log.logger(), version: engine.ArchiveFormat}, func(t *testing.T, x *testCluster) {

@@ -10,8 +10,9 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node that could not restart with its data may hold the only copy in its memory. The risk is therefore no part of the
-// node's health, which would make a supervisor restart it. The node keeps serving, and reports the risk in its status.
+// A node that could not restart with its data may hold the only copy in its memory. The risk is therefore no
+// part of the node's health, which would make a supervisor restart it. The node keeps serving, and reports the
+// risk in its status.
 
 // riskCheckEvery is the interval at which a node checks its data directory.
 const riskCheckEvery = 5 * time.Second

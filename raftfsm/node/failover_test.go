@@ -207,7 +207,8 @@ func TestFullClusterRestart(t *testing.T) {
 		for _, clean := range []bool{true, false, true} {
 			stop := x.clients(4, id, &d)
 
-			// Every round must allocate values. Otherwise the gap from the crash would count against the next clean stop.
+			// Every round must allocate values. Otherwise the gap from the crash would count against the
+			// next clean stop.
 			d.awaitMore(t, 500)
 			stop()
 			last := x.leader()
@@ -352,7 +353,8 @@ func TestRemove(t *testing.T) {
 		others := slices.DeleteFunc(slices.Clone(x.nodes), func(m *testNode) bool { return m == leader })
 		others[0].stop(false)
 
-		if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil { // Send the request to a follower.
+		// Send the request to a follower.
+		if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil {
 			t.Fatal(err)
 		}
 

@@ -67,8 +67,8 @@ func (f *founding) publish(problem string) {
 	})
 }
 
-// checkObjection returns an error if another empty node objects to a new cluster because of an archive that this node does
-// not name.
+// checkObjection returns an error if another empty node objects to a new cluster because of an archive that this node
+// does not name.
 func (n *Node) checkObjection(s peer.Status, addr string) error {
 	a := s.Archive
 	store := n.config.Archive.Store
@@ -79,8 +79,8 @@ func (n *Node) checkObjection(s peer.Status, addr string) error {
 		WithHint("Give every node the same archive settings. That node's --archive names %s.", a.Option)
 }
 
-// checkJoin returns an error if the archive keeps this node from joining the cluster at an address. Otherwise it returns
-// the ID of that cluster, or "" if there is no archive.
+// checkJoin returns an error if the archive keeps this node from joining the cluster at an address. Otherwise it
+// returns the ID of that cluster, or "" if there is no archive.
 func (f *founding) checkJoin(ctx context.Context, addr string) (cluster string, err error) {
 	if f.founder == nil {
 		return "", nil

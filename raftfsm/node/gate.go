@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// gate holds the node's role, and is thus the only record of whether the node serves. It allows proposals only while the
-// node does, and counts those in flight. It admits and counts a proposal in one atomic step. Once the node has stopped
-// serving, the count therefore includes every unfinished proposal.
+// gate holds the node's role, and is thus the only record of whether the node serves. It allows proposals only while
+// the node does, and counts those in flight. It admits and counts a proposal in one atomic step. Once the node has
+// stopped serving, the count therefore includes every unfinished proposal.
 type gate struct {
 	role atomic.Pointer[role] // Written with mu held.
 

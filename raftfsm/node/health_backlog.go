@@ -20,8 +20,8 @@ type need struct {
 	since time.Time // Time at which this node learned of the entry.
 }
 
-// Require records that statements cannot run until this node has applied the committed log entry at index. If that takes
-// too long, the node becomes unavailable until it has caught up.
+// Require records that statements cannot run until this node has applied the committed log entry at index. If that
+// takes too long, the node becomes unavailable until it has caught up.
 func (n *Node) Require(index uint64) {
 	if index > n.fsm.Applied() {
 		n.health.backlog.add(index)

@@ -13,9 +13,9 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// This file collects the evidence for health_monitor.go that needs I/O. Heartbeats arrive on connections that the leader has
-// opened, so they do not show that a follower can send requests. A follower therefore probes the leader twice per
-// election timeout.
+// This file collects the evidence for health_monitor.go that needs I/O. Heartbeats arrive on connections that the
+// leader has opened, so they do not show that a follower can send requests. A follower therefore probes the leader
+// twice per election timeout.
 
 // unreachableAfter is the number of election timeouts for which probes must fail before the leader counts as
 // unreachable.

@@ -387,8 +387,8 @@ func TestFollowerWithSlowDisk(t *testing.T) {
 	})
 }
 
-// TestLeaderStaysIfNoOtherCanServe checks that an unreachable leader keeps serving if its followers are not connected in
-// both directions, and that a transfer that fails does not make it unavailable.
+// TestLeaderStaysIfNoOtherCanServe checks that an unreachable leader keeps serving if its followers are not connected
+// in both directions, and that a transfer that fails does not make it unavailable.
 func TestLeaderStaysIfNoOtherCanServe(t *testing.T) {
 	withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {
 		a, b, c := x.nodes[0], x.nodes[1], x.nodes[2]

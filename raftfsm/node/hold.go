@@ -8,8 +8,9 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// OnHold reports whether this node knows that the cluster is on hold. A node that is starting or cut off may have missed
-// the end of a hold, and must not ask the operator to repeat the lost changes, because that can move a sequence back.
+// OnHold reports whether this node knows that the cluster is on hold. A node that is starting or cut off may have
+// missed the end of a hold, and must not ask the operator to repeat the lost changes, because that can move a
+// sequence back.
 func (n *Node) OnHold() bool { return n.CaughtUp() && n.Available() && n.Catalog().OnHold() }
 
 // logHold puts a cluster that does not serve on hold. It needs no lock, because no client can commit. It uses only

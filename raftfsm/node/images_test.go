@@ -149,7 +149,8 @@ func (a *crashImages) states(cluster string) map[[2]uint64][]byte {
 func interruptSnapshots(t *testing.T, dir string, rng *rand.Rand) {
 	t.Helper()
 
-	paths, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]")) // The pattern is valid, and omits unfinished snapshots.
+	// The pattern is valid, and omits unfinished snapshots.
+	paths, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]"))
 	if len(paths) < 2 {
 		return
 	}

@@ -10,8 +10,8 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// leaderLease holds a node's side of the leader lease: its own lease, and the wait for that of another leader. See package
-// lease for the protocol.
+// leaderLease holds a node's side of the leader lease: its own lease, and the wait for that of another leader. See
+// package lease for the protocol.
 type leaderLease struct {
 	node   string
 	boot   string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.

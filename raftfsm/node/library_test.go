@@ -14,8 +14,8 @@ import (
 
 // These tests cover code that relies on undocumented behavior of hashicorp/raft.
 
-// waitingRaft starts one of two voters, with timeouts that never expire. It has a snapshot of entry 10 in term 2, which is
-// followed by the given entries. The channel receives its requests to the other voter, which never answers.
+// waitingRaft starts one of two voters, with timeouts that never expire. It has a snapshot of entry 10 in term 2, which
+// is followed by the given entries. The channel receives its requests to the other voter, which never answers.
 func waitingRaft(t *testing.T, entries []*raft.Log) (*raft.Raft, <-chan raft.RPC) {
 	c := raft.DefaultConfig()
 	store := raft.NewInmemStore()

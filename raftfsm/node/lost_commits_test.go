@@ -12,7 +12,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// revertLater copies the data directories of running nodes. The result kills those nodes, and starts them from the copies.
+// revertLater copies the data directories of running nodes. The result kills those nodes, and starts them
+// from the copies.
 func (x *testCluster) revertLater(nodes ...*testNode) (revert func()) {
 	copies := map[*testNode]string{}
 	for _, m := range nodes {

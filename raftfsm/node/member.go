@@ -43,7 +43,8 @@ func (n *Node) adminHandler() peer.Handler {
 		}
 
 		reply, err := full(ctx, from, kind, body)
-		if from.NodeID == "" && errors.Is(err, allocator.ErrNotServing) { // Nodes recognize this error, but an operator needs the cause.
+		// Nodes recognize this error, but an operator needs the cause.
+		if from.NodeID == "" && errors.Is(err, allocator.ErrNotServing) {
 			err = n.explainNotServing(ctx)
 		}
 

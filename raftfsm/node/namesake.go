@@ -44,8 +44,8 @@ func (n *Node) answers(x peer.NodeStatus) bool {
 	return err == nil && there == peer.Identity{ClusterID: n.identity.Cluster, NodeID: x.ID}
 }
 
-// askNamesakes is namesakes for a joining node. That node need not be able to reach the other members, so a member counts
-// as running unless the leader reports it as down.
+// askNamesakes is namesakes for a joining node. That node need not be able to reach the other members, so a member
+// counts as running unless the leader reports it as down.
 func askNamesakes(
 	ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus, r peer.JoinRequest,
 ) ([]string, error) {
@@ -66,8 +66,8 @@ func checkName(ctx context.Context, cluster *peer.AdminClient, r peer.JoinReques
 }
 
 // settleName completes a join after which other members have this node's name, as only an earlier release allows. It
-// removes either them or this node. Raft lists the members in the order in which they were added, so if two nodes join at
-// once, only the later one acts.
+// removes either them or this node. Raft lists the members in the order in which they were added, so if two nodes join
+// at once, only the later one acts.
 func settleName(ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus, r peer.JoinRequest) error {
 	own := slices.IndexFunc(members, func(x peer.NodeStatus) bool { return x.ID == r.ID })
 	ids, err := askNamesakes(ctx, cluster, members[:max(own, 0)], r)
@@ -112,7 +112,8 @@ func (e replacedError) Error() string {
 // Unwrap returns ErrRemoved.
 func (replacedError) Unwrap() error { return ErrRemoved }
 
-// removalFrom returns nil if the members include the node with the given ID, and otherwise an error that wraps ErrRemoved.
+// removalFrom returns nil if the members include the node with the given ID, and otherwise an error that
+// wraps ErrRemoved.
 func removalFrom(members []peer.NodeStatus, id string) error {
 	err := ErrRemoved
 	for _, x := range members {

@@ -38,7 +38,8 @@ func TestFullDisksAreNamed(t *testing.T) {
 					}
 				}
 
-				_, _ = x.nodes[0].node.Load().Propose(t.Context(), &engine.Recheck{}) // Every node must apply this entry.
+				// Every node must apply this entry.
+				_, _ = x.nodes[0].node.Load().Propose(t.Context(), &engine.Recheck{})
 				time.Sleep(2 * failedWithin)
 
 				for i, m := range x.nodes {

@@ -198,7 +198,8 @@ func TestNodeLifecycle(t *testing.T) {
 		t.Fatalf("nextval returned %d after a clean shutdown at 101, want 102", got)
 	}
 
-	wantState(t, s, sequence.State{LastValue: 102, LogCount: 32, IsCalled: true}) // The restart forces a new reservation.
+	// The restart forces a new reservation.
+	wantState(t, s, sequence.State{LastValue: 102, LogCount: 32, IsCalled: true})
 	kill(t, n)
 
 	n = open(t, c) // After a crash, the sequence resumes after the reservation.

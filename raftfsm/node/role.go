@@ -78,15 +78,16 @@ type role struct {
 type leadership struct {
 	term    uint64
 	barrier containment.EntryID // The entry at which a quorum has confirmed the node.
-	stop    chan struct{}       // Closed when this node stops serving as leader, to stop the background goroutines of this period.
-	tasks   sync.WaitGroup
+	// Closed when this node stops serving as leader, to stop the background goroutines of this period.
+	stop  chan struct{}
+	tasks sync.WaitGroup
 }
 
 // Serving reports whether this node is the leader and is ready to serve requests.
 func (n *Node) Serving() bool { return n.gate.current() != 0 }
 
-// become changes the role. If the node was serving, it returns no more values from memory afterward. Proposals for setval
-// and commits may still be in flight; see awaitProposals.
+// become changes the role. If the node was serving, it returns no more values from memory afterward. Proposals for
+// setval and commits may still be in flight; see awaitProposals.
 func (n *Node) become(next role) {
 	old := n.gate.role.Load()
 	if !old.phase.mayBecome(next.phase) {

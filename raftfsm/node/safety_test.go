@@ -130,8 +130,8 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 	}
 }
 
-// TestAlterAfterLostLockRepeatsNoValue lets another session allocate values between the ALTER SEQUENCE and the commit of
-// a transaction. The commit may fail, but must not restore the position that the transaction read.
+// TestAlterAfterLostLockRepeatsNoValue lets another session allocate values between the ALTER SEQUENCE and the commit
+// of a transaction. The commit may fail, but must not restore the position that the transaction read.
 func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
 	for name, version := range map[string]int{"current format": 0, "format that commits positions": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -158,8 +158,8 @@ func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
 	}
 }
 
-// TestVotersLimitTheWallClock checks that time-ordered sequences follow the leader's clock only if a quorum of the voters
-// has reached that time.
+// TestVotersLimitTheWallClock checks that time-ordered sequences follow the leader's clock only if a quorum of the
+// voters has reached that time.
 func TestVotersLimitTheWallClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		x := newVirtualCluster(t, 3, 0)

@@ -11,16 +11,17 @@ import (
 	"seqd/raftfsm/keyed"
 )
 
-// A slow commit is applied in the background, and the keyed calls on its sequences must wait for it. A log entry combines
-// the calls of many sessions, so one such call would hold up all of them. The leader therefore rejects the entry before it
-// is proposed, and names the calls that its sender should postpone.
+// A slow commit is applied in the background, and the keyed calls on its sequences must wait for it. A log entry
+// combines the calls of many sessions, so one such call would hold up all of them. The leader therefore rejects the
+// entry before it is proposed, and names the calls that its sender should postpone.
 
 // slowCommits lets the leader propose one slow commit at a time.
 type slowCommits struct {
 	turn      chan struct{}                   // A semaphore.
 	scope     atomic.Pointer[engine.KeyScope] // Nil until the commit's last entry is proposed.
 	postponed atomic.Bool                     // A call has been postponed during this turn.
-	chunked   uint64                          // Number of transactions that have been split into chunks. Guarded by turn.
+	// Number of transactions that have been split into chunks. Guarded by turn.
+	chunked uint64
 }
 
 // begin waits for the caller's turn, which it must end. The result is false if stop is closed first.
@@ -49,10 +50,12 @@ func (s *slowCommits) end() {
 	}
 }
 
-// postponed returns nil if a command can be proposed now. Otherwise it has keyed.ErrPostponed for the calls that cannot.
+// postponed returns nil if a command can be proposed now. Otherwise it has keyed.ErrPostponed for the calls
+// that cannot.
 func (n *Node) postponed(c *engine.Allocate) []engine.KeyResult {
 	scope := n.slow.scope.Load()
-	if scope == nil || n.Format() < engine.ChecksFormat { // A node of an earlier release would pass the error to its client.
+	// A node of an earlier release would pass the error to its client.
+	if scope == nil || n.Format() < engine.ChecksFormat {
 		return nil
 	}
 

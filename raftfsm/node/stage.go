@@ -16,15 +16,18 @@ import (
 type stage uint32
 
 const (
-	stageOpening      stage = iota // The node opens its storage, and looks for its cluster.
-	stageStarted                   // Raft is running.
-	stageReady                     // Open has stopped waiting for the node, which has served, followed, or found that it cannot.
-	stageDraining                  // The server has announced its shutdown, but the node still serves.
-	stageClosing                   // Close has been called. The node coordinates its shutdown with the other nodes.
-	stageLeaving                   // The leadershipLoop goroutine exits. A leader commits its positions, and hands over.
-	stageStoppingRaft              // The node is shutting Raft down. Before that, Raft stops only if the node is removed.
-	stageDown                      // Raft is down. The node's goroutines exit, and its storage is closed.
-	stageClosed                    // Close has finished.
+	stageOpening stage = iota // The node opens its storage, and looks for its cluster.
+	stageStarted              // Raft is running.
+	// Open has stopped waiting for the node, which has served, followed, or found that it cannot.
+	stageReady
+	stageDraining // The server has announced its shutdown, but the node still serves.
+	stageClosing  // Close has been called. The node coordinates its shutdown with the other nodes.
+	// The leadershipLoop goroutine exits. A leader commits its positions, and hands over.
+	stageLeaving
+	// The node is shutting Raft down. Before that, Raft stops only if the node is removed.
+	stageStoppingRaft
+	stageDown   // Raft is down. The node's goroutines exit, and its storage is closed.
+	stageClosed // Close has finished.
 )
 
 // lifeCycle holds the stage of a node.

@@ -10,7 +10,8 @@ import (
 	"seqd/raftfsm/node/transport"
 )
 
-// This file connects a node to package transfer. For the transfers that a leader starts by itself, see transfer_unfit.go.
+// This file connects a node to package transfer. For the transfers that a leader starts by itself, see
+// transfer_unfit.go.
 
 func (n *Node) newTransfers() *transfer.Manager {
 	return transfer.New(transfer.Config{

@@ -18,7 +18,8 @@ import (
 //   - Its followers cannot connect to it, for example because of a firewall. They then cannot forward requests.
 //   - It cannot use the archive, and another node can (see archive.go).
 //
-// A leader whose writes fail or hang cannot transfer the leadership. It stops sending heartbeats instead (see errStuck).
+// A leader whose writes fail or hang cannot transfer the leadership. It stops sending heartbeats instead
+// (see errStuck).
 
 // transferLimit is the timeout for such a transfer.
 const transferLimit = 5 * time.Second
@@ -84,7 +85,8 @@ func (w *leadershipWatcher) check() {
 	}
 }
 
-// checkSlowDisk reports whether this node is a leader that should give way because of its slow disk, and tries to do so.
+// checkSlowDisk reports whether this node is a leader that should give way because of its slow disk, and
+// tries to do so.
 func (w *leadershipWatcher) checkSlowDisk() bool {
 	n := w.n
 	term := n.Term()

@@ -57,8 +57,8 @@ func onlyVoter(servers []raft.Server, node string) bool {
 	return voters == 1
 }
 
-// EachMember calls f with the ID and the cluster address of every member that this node knows, including itself. It does
-// not wait for Raft or for the state machine.
+// EachMember calls f with the ID and the cluster address of every member that this node knows, including itself. It
+// does not wait for Raft or for the state machine.
 func (n *Node) EachMember(f func(id, addr string)) {
 	for _, s := range n.servers() {
 		f(string(s.ID), string(s.Address))

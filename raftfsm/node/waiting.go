@@ -61,7 +61,8 @@ func (n *Node) beginWait(what string) *startupWait {
 			}
 
 			refusal, remedy := w.rejection()
-			urgent := remedy != "" && remedy == seen && remedy != reported // A new remedy that has lasted does not wait.
+			// A new remedy that has lasted does not wait.
+			urgent := remedy != "" && remedy == seen && remedy != reported
 			seen = remedy
 
 			if !urgent && time.Now().Before(due) {

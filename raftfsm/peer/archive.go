@@ -39,7 +39,8 @@ type ArchiveStatus struct {
 	StartIndex uint64 `json:"start_index,omitempty"`
 	// Reaches is true if the node has been able to read the archive for several seconds while it was Unavailable.
 	Reaches bool `json:"reaches,omitempty"`
-	// CutOff is true if the cluster is attached, and this follower has found that it could not use the archive as leader.
+	// CutOff is true if the cluster is attached, and this follower has found that it could not use the
+	// archive as leader.
 	CutOff bool `json:"cut_off,omitempty"`
 }
 

@@ -22,7 +22,8 @@ type CompareRequest struct {
 type CompareReply struct {
 	Node        string       `json:"node"`
 	Fingerprint *Fingerprint `json:"fingerprint,omitempty"` // Nil if the node cannot compute it at the moment.
-	Differs     bool         `json:"differs,omitempty"`     // The node knows that it differs, so its answer does not count.
+	// The node knows that it differs, so its answer does not count.
+	Differs bool `json:"differs,omitempty"`
 }
 
 // Compare exchanges fingerprints with the contacted node. Releases up to 0.6.0 reject the request.

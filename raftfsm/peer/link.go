@@ -19,10 +19,11 @@ type link struct {
 	wake chan struct{} // Signals the writer goroutine that there is work.
 	gone chan struct{} // Closed when the link breaks.
 
-	mu     sync.Mutex
-	out    []byte // Frames waiting to be written.
-	spare  []byte
-	taken  uint64        // Total bytes removed from the send queue for writing. Frames below this stream offset may have been sent.
+	mu    sync.Mutex
+	out   []byte // Frames waiting to be written.
+	spare []byte
+	// Total bytes removed from the send queue for writing. Frames below this stream offset may have been sent.
+	taken  uint64
 	space  chan struct{} // Closed when the send queue is emptied; nil if no goroutine is waiting for room.
 	broken error
 	busy   bool // A write is in progress.

@@ -63,8 +63,8 @@ func (c *AdminClient) StatusBrief(ctx context.Context) (Status, error) {
 // IsStatusBrief reports whether an administrative request comes from AdminClient.StatusBrief.
 func IsStatusBrief(kind byte, body []byte) bool { return kind == AdminStatus && len(body) > 0 }
 
-// StatusAt returns the brief status of the node at the address of a member of the given cluster. If another member answers
-// there, the status has only that node's identity. After any other error, it is empty.
+// StatusAt returns the brief status of the node at the address of a member of the given cluster. If another member
+// answers there, the status has only that node's identity. After any other error, it is empty.
 func (t *Transport) StatusAt(ctx context.Context, addr, cluster string) Status {
 	s, err := t.Admin(addr).StatusBrief(ctx)
 	if refused, ok := errors.AsType[*Refused](err); ok && refused.answered != "" {
@@ -73,8 +73,9 @@ func (t *Transport) StatusAt(ctx context.Context, addr, cluster string) Status {
 	return s
 }
 
-// Update copies what a member of the given cluster reports about itself. It returns false unless the report comes from that
-// member while it runs Raft. An earlier release that has lost its data responds with the same ID, but has no cluster.
+// Update copies what a member of the given cluster reports about itself. It returns false unless the report comes
+// from that member while it runs Raft. An earlier release that has lost its data responds with the same ID, but
+// has no cluster.
 func (n *NodeStatus) Update(cluster string, own *Status) bool {
 	if own.ClusterID != cluster {
 		return false

@@ -16,15 +16,15 @@ import (
 )
 
 // Some systems do not reveal who owns a TCP socket (loopback.ErrHidden), but do reveal the peer of a Unix socket. If
-// either end of a connection cannot look up the other, the port therefore refuses it with a referral, which names a Unix
-// socket. The caller starts again there, and both ends make their usual checks.
+// either end of a connection cannot look up the other, the port therefore refuses it with a referral, which names a
+// Unix socket. The caller starts again there, and both ends make their usual checks.
 //
-// A referral is no secret and grants nothing, so the port gives it to a caller that it has not identified. The caller does
-// not trust it either. It requires that the socket was bound under a name that ends with the port's address. Otherwise a
-// user who has bound a free port could refer the caller to another of the caller's own nodes.
+// A referral is no secret and grants nothing, so the port gives it to a caller that it has not identified. The caller
+// does not trust it either. It requires that the socket was bound under a name that ends with the port's address.
+// Otherwise a user who has bound a free port could refer the caller to another of the caller's own nodes.
 
-// referralText begins the reason of a referral, and the socket's path follows. It is part of the wire protocol. Releases
-// up to 0.8.0 show it as an error.
+// referralText begins the reason of a referral, and the socket's path follows. It is part of the wire protocol.
+// Releases up to 0.8.0 show it as an error.
 const referralText = "this system hides the owners of TCP sockets; seqd 0.9.0 and later continue on the Unix socket "
 
 // referralRequest is what a caller sends in place of the preface if it cannot identify the listener. It ends with a
@@ -100,8 +100,8 @@ func (t *Transport) openSocket() (path string, err error) {
 	return l.Addr().String(), nil
 }
 
-// listenIn creates a Unix socket to which every user can connect. As on the TCP port, checkCaller decides who gets in, so
-// that a refusal is explained and audited.
+// listenIn creates a Unix socket to which every user can connect. As on the TCP port, checkCaller decides who gets in,
+// so that a refusal is explained and audited.
 func listenIn(dir, name string) (net.Listener, error) {
 	path, err := filepath.Abs(filepath.Join(dir, name))
 	if err != nil {
@@ -123,8 +123,8 @@ func listenIn(dir, name string) (net.Listener, error) {
 // socketName matches the names that openSocket chooses.
 var socketName = regexp.MustCompile(`^seqd-[A-Z2-7]{12}-.+:\d+$`)
 
-// removeStaleSockets deletes the sockets that killed nodes have left in dir. It ignores errors, because such a file does
-// no harm, and may belong to another user.
+// removeStaleSockets deletes the sockets that killed nodes have left in dir. It ignores errors, because such a file
+// does no harm, and may belong to another user.
 func removeStaleSockets(dir string) {
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
@@ -151,7 +151,8 @@ func referredTo(err error) (path string, ok bool) {
 
 // askForReferral returns the referral of a listener that is not identified, or another error. It never returns nil.
 func askForReferral(raw net.Conn, addr string) error {
-	// Earlier releases reject the request. If they cannot identify the caller either, they wait or close the connection.
+	// Earlier releases reject the request. If they cannot identify the caller either, they wait or close
+	// the connection.
 	const needsUpgrade = "this system hides the owners of TCP sockets, so the node must run seqd 0.9.0 or later"
 
 	_, err := exchange(raw, addr, []byte(referralRequest))

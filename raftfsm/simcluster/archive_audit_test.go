@@ -161,8 +161,8 @@ func (a reply) follows(b reply) bool {
 		cmp.Compare(a.rank(), b.rank())) > 0
 }
 
-// furthestSkip exceeds the distance that a sequence moves in a run. The random positions of setval are much further apart,
-// so a position shows which setval preceded it.
+// furthestSkip exceeds the distance that a sequence moves in a run. The random positions of setval are much further
+// apart, so a position shows which setval preceded it.
 const furthestSkip = 1 << 29
 
 func (s restoredState) sequenceProblem() string {

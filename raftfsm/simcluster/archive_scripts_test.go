@@ -175,7 +175,8 @@ func crashDuringRestore(g *generation) *generation {
 		end()
 	}
 
-	// The last record of a restore changes the ID. If the founder has crashed after it, the operator must pass the new one.
+	// The last record of a restore changes the ID. If the founder has crashed after it, the operator must pass
+	// the new one.
 	founder.start()
 	g.await("the restore's last record", func() bool { return g.restoreID() != g.restore })
 	time.Sleep(time.Second)
@@ -342,8 +343,8 @@ func revertDisks(g *generation) *generation {
 	return g
 }
 
-// copyDuringOutage continues from disks that were copied after the last append. The archive cannot detect that, so it is
-// safe only with a margin of 0.
+// copyDuringOutage continues from disks that were copied after the last append. The archive cannot detect that, so it
+// is safe only with a margin of 0.
 func copyDuringOutage(g *generation) *generation {
 	n := g.nemesis()
 	n.wait(2 * time.Second)
@@ -359,7 +360,8 @@ func copyDuringOutage(g *generation) *generation {
 	return twin
 }
 
-// serveDuringOutage checks that sequences survive an outage with failovers and restarts, and that changes fail promptly.
+// serveDuringOutage checks that sequences survive an outage with failovers and restarts, and that changes
+// fail promptly.
 func serveDuringOutage(g *generation) *generation {
 	n := g.nemesis()
 	n.wait(2 * time.Second)

@@ -105,8 +105,8 @@ func (s *storeServer) keepCopy() {
 	}
 }
 
-// write changes the rows. The cluster is furthest ahead of the archive just before a write, especially after a pause, so
-// most copies are taken then.
+// write changes the rows. The cluster is furthest ahead of the archive just before a write, especially after a pause,
+// so most copies are taken then.
 func (s *storeServer) write(change func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -279,8 +279,8 @@ func (s *storeServer) faults() (list []fault) {
 	return list
 }
 
-// revertLater reverts the store to its current content after a while. If two of these faults overlap, the second can bring
-// back rows that the first has removed.
+// revertLater reverts the store to its current content after a while. If two of these faults overlap, the second can
+// bring back rows that the first has removed.
 func (s *storeServer) revertLater(n *nemesis) {
 	if rows := s.rows.Rows(); len(rows) > 0 {
 		n.wait(s.upTo(4*time.Second) + time.Millisecond)

@@ -94,8 +94,8 @@ func withinMargin(r *archiveRun) {
 	*r.options.Margin = archive.DefaultMargin
 }
 
-// TestArchive runs each trial, or the first in the quick tier. It adds seeds until all situations of the trial have occurred.
-// Mutants name these subtests, as they do those of TestFocused.
+// TestArchive runs each trial, or the first in the quick tier. It adds seeds until all situations of the trial have
+// occurred. Mutants name these subtests, as they do those of TestFocused.
 func TestArchive(t *testing.T) {
 	for _, x := range testskip.Size(t, archiveTrials[:1], archiveTrials) {
 		t.Run(x.name, func(t *testing.T) {

@@ -56,19 +56,19 @@
 // replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
 //
 // TestArchive runs all workloads, and worker IDs, with an archive whose store fails, loses replies, writes late and is
-// reverted. Clusters are attached, lost, restored, replaced and started from old disks. Every restore, and replays of the
-// store at random moments, must continue after every value returned and contain every change acknowledged. The only
+// reverted. Clusters are attached, lost, restored, replaced and started from old disks. Every restore, and replays of
+// the store at random moments, must continue after every value returned and contain every change acknowledged. The only
 // exception lasts from a revert of the store until the next acknowledged change (see archive_audit_test.go).
 //
-// TestLeaderSync aims faults at a sync that the leader overlaps with replication, while the cluster shrinks to one voter
-// and grows again (see durable_test.go).
+// TestLeaderSync aims faults at a sync that the leader overlaps with replication, while the cluster shrinks to one
+// voter and grows again (see durable_test.go).
 //
 // The tests in mishaps_test.go concentrate on single requests and writes.
 //
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //
-// SEQD_SCALE multiplies the number of seeds of each test, and SEQD_SEED sets the first one. In the quick tier, each test
-// runs one seed with 5 s of faults. SIM_VERBOSE=1 adds the nodes' warnings to the history.
+// SEQD_SCALE multiplies the number of seeds of each test, and SEQD_SEED sets the first one. In the quick tier, each
+// test runs one seed with 5 s of faults. SIM_VERBOSE=1 adds the nodes' warnings to the history.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A

@@ -117,8 +117,8 @@ func (n *nemesis) enlist(m *member) {
 	}
 }
 
-// TestLeaderSync ends a leader's stalled sync in every way: in a cluster of three, while it shrinks to two voters and to
-// one, with one voter, and while it grows again. Every run checks that an entry is applied only when it is durable.
+// TestLeaderSync ends a leader's stalled sync in every way: in a cluster of three, while it shrinks to two voters and
+// to one, with one voter, and while it grows again. Every run checks that an entry is applied only when it is durable.
 func TestLeaderSync(t *testing.T) {
 	adjust := func(c *cluster) {
 		brief(c)

@@ -86,7 +86,8 @@ func redirects(n *nemesis) {
 }
 
 // TestFocused runs the combinations of faults and workload that depend most on one safety mechanism. The mutants that
-// disable these mechanisms name their subtest in an "Also" line (see testdata/mutants in the other packages of raftfsm).
+// disable these mechanisms name their subtest in an "Also" line (see testdata/mutants in the other packages
+// of raftfsm).
 func TestFocused(t *testing.T) {
 	runs := []struct {
 		name string

@@ -98,8 +98,8 @@ func (n *nemesis) deposeInBackoff() {
 	}
 }
 
-// strandEntries cuts off the leader while it appends many entries. The others then take snapshots that end before its log
-// does, and it receives one or two of them instead of entries.
+// strandEntries cuts off the leader while it appends many entries. The others then take snapshots that end before its
+// log does, and it receives one or two of them instead of entries.
 func (n *nemesis) strandEntries() {
 	m := n.c.leader()
 	if m == nil {
@@ -224,7 +224,8 @@ func TestStrandedEntries(t *testing.T) {
 	})
 }
 
-// TestLateEntries delays the start of the log on its way to a new member, until that member installs a snapshot instead.
+// TestLateEntries delays the start of the log on its way to a new member, until that member installs a
+// snapshot instead.
 func TestLateEntries(t *testing.T) {
 	script := func(n *nemesis) {
 		m := n.c.members[2]

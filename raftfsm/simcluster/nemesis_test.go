@@ -167,8 +167,8 @@ func (n *nemesis) cutLink() {
 }
 
 // redirect makes one member's address lead to another member, as a stale DNS answer and a reused address do. It then
-// separates that other member and the leader from the rest. In a cluster of five, these two would have a quorum if one of
-// them counted twice.
+// separates that other member and the leader from the rest. In a cluster of five, these two would have a quorum if one
+// of them counted twice.
 func (n *nemesis) redirect() {
 	m := cmp.Or(n.c.leader(), n.victim())
 	twice := n.other(m)
@@ -284,8 +284,8 @@ func (n *nemesis) relay() {
 	n.note("relay is over")
 }
 
-// relapse delays a leader's proposals until it has lost leadership and regained it. The check of the term exists for this
-// case.
+// relapse delays a leader's proposals until it has lost leadership and regained it. The check of the term exists
+// for this case.
 func (n *nemesis) relapse() {
 	first := n.c.leader()
 	if first == nil {

@@ -227,7 +227,8 @@ var commitCases = []ruleCase{
 	}},
 	{"verifies the log only up to 2", func(a, b, c *puppet) { a.send(entries(2, entryID{2, 2}, 3)) }},
 	{"before a quorum has acknowledged", func(a, b, c *puppet) { a.send(entries(2, entryID{4, 2}, 4)) }},
-	{"before a quorum has acknowledged", func(a, b, c *puppet) { // Figure 8: copies of an earlier term's entry do not count.
+	// Figure 8: copies of an earlier term's entry do not count.
+	{"before a quorum has acknowledged", func(a, b, c *puppet) {
 		a.win(3, b, entryID{4, 2})
 		b.store(command(4, 2))
 		b.accept(entries(3, entryID{4, 2}, 0))

@@ -147,8 +147,8 @@ func (w *watcher) snapshots(i *image, meta raft.SnapshotMeta) {
 	w.checkSnapshot(i, entryID{meta.Index, meta.Term}, membership{meta.ConfigurationIndex, meta.Configuration.Servers})
 }
 
-// checkSnapshot checks a snapshot that is stored or sent. Rules: it ends with a committed entry, and lists the members as
-// of that entry.
+// checkSnapshot checks a snapshot that is stored or sent. Rules: it ends with a committed entry, and lists the members
+// as of that entry.
 func (w *watcher) checkSnapshot(i *image, end entryID, got membership) {
 	if !w.isCommitted(end) {
 		w.fail("%s has a snapshot of the uncommitted entry %v", i.identity.Node, end)

@@ -20,7 +20,8 @@ func lastOf(a *raft.AppendEntriesRequest) entryID {
 	return entryID{a.PrevLogEntry, a.PrevLogTerm}
 }
 
-// sends checks a request as it leaves a node. A heartbeat says nothing about the log, so a deposed leader may still send one.
+// sends checks a request as it leaves a node. A heartbeat says nothing about the log, so a deposed leader may
+// still send one.
 func (w *watcher) sends(i *image, to string, request any) {
 	switch r := request.(type) {
 	case *raft.AppendEntriesRequest:
@@ -44,8 +45,8 @@ func (w *watcher) sends(i *image, to string, request any) {
 	}
 }
 
-// checkNotDeposed checks the sender of entries or a snapshot. Rules: it has not gone on to a later term, and the receiver
-// has not told it of one. A request may overlap with the moment in which the term changes.
+// checkNotDeposed checks the sender of entries or a snapshot. Rules: it has not gone on to a later term, and the
+// receiver has not told it of one. A request may overlap with the moment in which the term changes.
 func (w *watcher) checkNotDeposed(l *leadership, to string) bool {
 	if (w.acted > l.term && time.Now().After(w.actedAt)) || l.outdated[to] {
 		w.fail("%s sends a request of term %d to %s, although it has been deposed", l.id, l.term, to)
@@ -142,7 +143,8 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 
 		w.answersLeader(i, x.Term, x.Success, lastOf(r))
 
-		// Rule: a follower rejects a current request only if it lacks the predecessor. A compaction may hide that briefly.
+		// Rule: a follower rejects a current request only if it lacks the predecessor. A compaction may hide
+		// that briefly.
 		if !x.Success && x.Term == r.Term && w.deletions == before.deletions &&
 			w.holds(i, entryID{r.PrevLogEntry, r.PrevLogTerm}) {
 			w.fail("%s rejects the entries after %d, although it has that entry", i.identity.Node, r.PrevLogEntry)
@@ -188,8 +190,8 @@ func (w *watcher) checkCandidate(i *image, candidate string, last entryID) {
 	}
 }
 
-// answersLeader checks a response to entries or a snapshot. Rules: the term and all acknowledged entries are on disk, and
-// Raft uses the newest members on the disk.
+// answersLeader checks a response to entries or a snapshot. Rules: the term and all acknowledged entries are on disk,
+// and Raft uses the newest members on the disk.
 func (w *watcher) answersLeader(i *image, answered uint64, success bool, last entryID) {
 	name := i.identity.Node
 	w.acts(i)

@@ -275,7 +275,8 @@ func (s *session) restart(ctx context.Context, q *seq) {
 	}
 
 	o := s.c.begin(s, restart, q)
-	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.c.padded} // Otherwise a chunked commit reports no epoch.
+	// Otherwise a chunked commit reports no epoch.
+	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.c.padded}
 	err := s.alter(ctx, q, o)
 	s.on.Unlock(s.owner)
 	s.finish(ctx, o, err)

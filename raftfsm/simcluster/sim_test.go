@@ -21,7 +21,8 @@ import (
 
 // options customizes a simulation run.
 type options struct {
-	careless bool           // Injects a bug into the sessions: a writer does not lock the row that its foreign key references.
+	// Injects a bug into the sessions: a writer does not lock the row that its foreign key references.
+	careless bool
 	faults   []fault        // The faults to inject; nil means all.
 	adjust   func(*cluster) // Overrides the randomly chosen parameters.
 	script   func(*nemesis) // If set, it runs once in place of the random faults.
@@ -168,8 +169,8 @@ func (s *runResult) record(t *testing.T, seed uint64) {
 // extraSeeds is the number of seeds that a test may add, because its runs have done too little so far.
 const extraSeeds = 30
 
-// seedsUntil yields count seeds, and then more until enough returns true for the number of runs so far. A single run can
-// do very little, if its faults keep the cluster from serving. If the extra seeds do not help, the test fails.
+// seedsUntil yields count seeds, and then more until enough returns true for the number of runs so far. A single run
+// can do very little, if its faults keep the cluster from serving. If the extra seeds do not help, the test fails.
 func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		runs := 0

@@ -104,8 +104,8 @@ func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 	return s
 }
 
-// TestTimeOrder checks time-ordered sequences under all faults and wrong clocks. Mutants name these subtests, as they do
-// those of TestFocused.
+// TestTimeOrder checks time-ordered sequences under all faults and wrong clocks. Mutants name these subtests, as they
+// do those of TestFocused.
 func TestTimeOrder(t *testing.T) {
 	quick := []string{"wrong-clocks"}
 	for name, x := range testskip.NamedCases(t, quick, map[string]timeTrial{

@@ -27,8 +27,9 @@ func TestWrongReplica(t *testing.T) {
 	}
 }
 
-// withWrongReplica leaves out what a wrong replica is known to defeat. A node that has lost its volume cannot rejoin without
-// a leader, and a wrong snapshot can spread while the healthy voter is silent. The tests of package node cover snapshots.
+// withWrongReplica leaves out what a wrong replica is known to defeat. A node that has lost its volume cannot rejoin
+// without a leader, and a wrong snapshot can spread while the healthy voter is silent. The tests of package node
+// cover snapshots.
 func withWrongReplica(c *cluster) {
 	c.nextvalOnly = true
 	c.rows = 0
@@ -57,8 +58,8 @@ func simulateWrongReplica(t *testing.T, seed uint64, kind sabotage.Kind) *runRes
 	return &runResult{cluster: c, values: len(values(c.history.list))}
 }
 
-// corrupt makes c.wrong mistreat a reservation of another leader. In half of the runs, it then hands the leadership to that
-// node, which has had no time to find out.
+// corrupt makes c.wrong mistreat a reservation of another leader. In half of the runs, it then hands the leadership to
+// that node, which has had no time to find out.
 func (n *nemesis) corrupt(kind sabotage.Kind) {
 	m := n.c.wrong
 	m.saboteur.Arm(kind, func(l *raft.Log) bool {

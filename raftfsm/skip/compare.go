@@ -12,8 +12,8 @@ import (
 	"seqd/protocol/phrase"
 )
 
-// Compare describes the definitions, privileges and rows that some replicas have and others lack. A merge keeps those of
-// the first replica. Positions and keys are left out, because Merge combines them.
+// Compare describes the definitions, privileges and rows that some replicas have and others lack. A merge keeps those
+// of the first replica. Positions and keys are left out, because Merge combines them.
 func Compare(replicas []Replica) string {
 	c := comparison{replicas: replicas, lines: map[string][]string{}}
 	c.compareObjects(engine.InvalidOID)

@@ -44,7 +44,8 @@ Only in n1 (NOT KEPT):
 
 	var got strings.Builder
 	for line := range strings.Lines(Compare(replicas(reverted, intact, reverted))) {
-		if !strings.Contains(line, " b: ") && !strings.HasPrefix(line, "The data directories differ") { // The second database has the same definitions.
+		// The second database has the same definitions.
+		if !strings.Contains(line, " b: ") && !strings.HasPrefix(line, "The data directories differ") {
 			got.WriteString(line)
 		}
 	}

@@ -80,7 +80,8 @@ func TestMergeGoesByNames(t *testing.T) {
 	}
 }
 
-// TestMergeListsWhatPositionsHide lets another replica reset or drop a sequence, after it may have returned more values.
+// TestMergeListsWhatPositionsHide lets another replica reset or drop a sequence, after it may have returned
+// more values.
 func TestMergeListsWhatPositionsHide(t *testing.T) {
 	setval := func(to int64) *engine.Store {
 		s := newStore(t, ascending, 5, []string{"s"})

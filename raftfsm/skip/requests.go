@@ -28,8 +28,8 @@ type keyValue struct {
 	value int64
 }
 
-// mergeRequests adds the requests that only theirs has to a change of ours. If "later" is set, they replace the requests
-// with which they conflict. Otherwise they are left out.
+// mergeRequests adds the requests that only theirs has to a change of ours. If "later" is set, they replace the
+// requests with which they conflict. Otherwise they are left out.
 func mergeRequests(
 	change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs *counters.Set, later bool,
 ) (conflicts []conflict) {
@@ -50,7 +50,8 @@ func mergeRequests(
 		}
 	}
 
-	accepted := map[keyValue]counters.Request{} // A dump of an earlier release can have left two requests with one value.
+	// A dump of an earlier release can have left two requests with one value.
+	accepted := map[keyValue]counters.Request{}
 	for _, q := range added {
 		if twin, taken := accepted[keyValue{q.Key, q.Value}]; taken && !seq.Params.Cycle {
 			conflicts = append(conflicts, conflict{omission{request: q}, twin})

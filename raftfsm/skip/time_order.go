@@ -29,7 +29,8 @@ func (p Plan) followClock(c *choice, layout timeorder.Layout, at sequence.State,
 
 	gap := layout.Gap(c.seq.Params, at, p.Now.Add(reservedTime).UnixMilli())
 	if gap >= left {
-		c.concern = exhausted // The clock has passed the limit. Do not move the sequence there, in case the clock is wrong.
+		// The clock has passed the limit. Do not move the sequence there, in case the clock is wrong.
+		c.concern = exhausted
 		return
 	}
 

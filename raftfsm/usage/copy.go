@@ -18,8 +18,8 @@ type Copy struct {
 	Rows    []*row `json:",omitempty"`
 	// Queued holds the allocation records that a leader could not commit before its leadership ended.
 	Queued []Taken `json:",omitempty"`
-	// Reports holds, for each node's process, the number of the last report that the rows include. A node that has missed
-	// the reply sends that report again, perhaps to the next leader.
+	// Reports holds, for each node's process, the number of the last report that the rows include. A node that has
+	// missed the reply sends that report again, perhaps to the next leader.
 	Reports map[uint64]uint64 `json:",omitempty"`
 	Who     []uint32          // the sessions whose details the node's next report should include
 }
@@ -111,7 +111,8 @@ type Report struct {
 	Taken []Taken `json:",omitempty"`
 	// Life and Serial identify the last batch of statistics (a Copy) that the node received from the leader.
 	Life, Serial uint64
-	Last         bool `json:",omitempty"` // requests an immediate reply, because the node is stopping or has more to report
+	// requests an immediate reply, because the node is stopping or has more to report
+	Last bool `json:",omitempty"`
 }
 
 // Taken holds allocation audit records of one sequence, which describe who allocated or skipped which values.

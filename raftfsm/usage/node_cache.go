@@ -12,7 +12,8 @@ import (
 type nodeCache struct {
 	Gateway uint64
 	Count   int64
-	Lost    bool `json:",omitempty"` // the node has stopped reporting; the values count as skipped until it reports again
+	// The node has stopped reporting; the values count as skipped until it reports again.
+	Lost bool `json:",omitempty"`
 }
 
 // maxLostCaches limits the number of nodeCache entries that a sequence keeps for nodes that have stopped reporting.
@@ -50,7 +51,9 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	if before == now {
 		return
 	}
-	if before.Lost { // The node had stopped reporting, so its cached values were counted as skipped. It is back, so undo that.
+
+	// The node had stopped reporting, so its cached values were counted as skipped. It is back, so undo that.
+	if before.Lost {
 		t.unused(id, -before.Count, engine.SkippedByNode)
 	}
 	if now.Lost {

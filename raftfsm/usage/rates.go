@@ -28,7 +28,8 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 			continue
 		}
 
-		burst := r.Sums[day] // read this before r.decay reduces it, to get the one-day total at the time of the sequence's last use
+		// read this before r.decay reduces it, to get the one-day total at the time of the sequence's last use
+		burst := r.Sums[day]
 		if pos.Epoch == r.Position.Epoch && seq.Values() != engine.TimeValues {
 			// The Raft log can contain reservations that the statistics have not counted yet. Assume that all of
 			// those values were allocated, except in a time-ordered sequence, which skips most of them.

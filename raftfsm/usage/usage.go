@@ -54,11 +54,14 @@ type Table struct {
 	outbox  outbox
 	// allocation records that the previous leader could not commit and passed on in its final Copy
 	handedOver []Taken
-	deferred   []Skip                             // counts of skipped values that were not reported before a shutdown; see Table.Defer
-	cached     map[uint64][]engine.SequenceID     // for each node process, the sequences that have values in its node cache
-	lastLists  map[uint64][]Skip                  // for each node process, its last list of cached values, if the rows still match that list
-	state      Source                             // the replicated state; set by Table.Begin
-	ownerOf    func(engine.SequenceID) engine.OID // see Table.SetOwners
+	// counts of skipped values that were not reported before a shutdown; see Table.Defer
+	deferred []Skip
+	// For each node process, the sequences that have values in its node cache.
+	cached map[uint64][]engine.SequenceID
+	// For each node process, its last list of cached values, if the rows still match that list.
+	lastLists map[uint64][]Skip
+	state     Source                             // the replicated state; set by Table.Begin
+	ownerOf   func(engine.SequenceID) engine.OID // see Table.SetOwners
 
 	polls longPolls
 	keys  keyCounts
@@ -67,9 +70,10 @@ type Table struct {
 // row holds the statistics of one sequence. The exported fields are part of a JSON format.
 type row struct {
 	engine.SequenceUse
-	At         int64               // time at which decay was last applied to the field Sums, in Unix microseconds
-	Sums       [len(spans)]float64 // exponentially decaying counts of allocated values, for a minute, an hour and a day
-	Cached     [len(spans)]float64 `json:",omitzero"` // the part of Sums that no session has received; see allocator.Use.Cached
+	At   int64               // time at which decay was last applied to the field Sums, in Unix microseconds
+	Sums [len(spans)]float64 // exponentially decaying counts of allocated values, for a minute, an hour and a day
+	// The part of Sums that no session has received; see allocator.Use.Cached.
+	Cached     [len(spans)]float64 `json:",omitzero"`
 	Serial     uint64              // value of the table's change counter at the row's last change
 	NodeCaches []nodeCache         `json:"Stocks,omitempty"` // most recently changed first
 	Keyed      keyUse              `json:",omitzero"`

@@ -249,7 +249,8 @@ func TestNodeCacheSurvivesFailover(t *testing.T) {
 	table.AcceptReport(100, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 30}}})
 	table.AcceptReport(200, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 27}}})
 
-	for i := range uint64(3) { // Gateway 200 died with the first leader. Gateway 100 uses one value under each new leader.
+	// Gateway 200 died with the first leader. Gateway 100 uses one value under each new leader.
+	for i := range uint64(3) {
 		next := New()
 		copied(t, table, next)
 		table = next

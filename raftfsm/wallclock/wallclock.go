@@ -10,8 +10,9 @@
 //   - While a quorum confirms this node's clock, Now returns that clock. A minority of clocks that are behind
 //     therefore has no effect.
 //   - Until a quorum has answered once, Now reports that the time is unknown.
-//   - A check confirms no later time than this node's own clock showed during that check. Otherwise a voter's clock that
-//     was ahead could confirm this node's clock when it jumps ahead later, although the two were never wrong together.
+//   - A check confirms no later time than this node's own clock showed during that check. Otherwise a voter's
+//     clock that was ahead could confirm this node's clock when it jumps ahead later, although the two were never
+//     wrong together.
 //
 // A reading of another node's clock is stored as an offset from this node's monotonic clock. It therefore stays
 // accurate as it ages, and setting this node's wall clock does not change it.

@@ -33,8 +33,9 @@ type Kind string
 
 // Event kinds.
 const (
-	LoginRefused    Kind = "login refused"
-	AccessRefused   Kind = "access refused" // access to a non-SQL port (for cluster traffic, admin commands or profiling)
+	LoginRefused Kind = "login refused"
+	// access to a non-SQL port (for cluster traffic, admin commands or profiling)
+	AccessRefused   Kind = "access refused"
 	PrivilegeChange Kind = "privilege change"
 	Definition      Kind = "definition"
 	MovedBack       Kind = "sequence moved back"
@@ -101,7 +102,8 @@ func (l Log) Record(e Event) {
 
 	attrs = append(attrs, e.Details...)
 
-	if e.Kind == LoginRefused { // A misconfigured client may send its connection string as the name of a database or a role.
+	// A misconfigured client may send its connection string as the name of a database or a role.
+	if e.Kind == LoginRefused {
 		for i, a := range attrs {
 			if text := a.Value.String(); connstring.HasPassword(text) {
 				attrs[i].Value = slog.StringValue(connstring.Hide(text))

@@ -23,7 +23,8 @@ type limits struct {
 	max    time.Duration // maximum delay
 	forget time.Duration // interval at which the failure count decreases by one
 	slots  int           // maximum number of attempts being checked or delayed at once
-	queue  int           // maximum number of attempts that may wait for a slot; enforced only after more than "free" failures
+	// Maximum number of attempts that may wait for a slot; enforced only after more than "free" failures.
+	queue int
 }
 
 var (

@@ -126,7 +126,9 @@ func (s *Store) load() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--tls-cert, --tls-key: %w", err)
 	}
-	if err := Current(own.Leaf, s.files.Cert, time.Now()); err != nil { // Only warn, because some clients do not verify it.
+
+	// Only warn, because some clients do not verify it.
+	if err := Current(own.Leaf, s.files.Cert, time.Now()); err != nil {
 		s.log.Warn("clients that verify the --tls-cert certificate cannot connect", "error", err)
 	}
 

@@ -13,16 +13,17 @@ import (
 
 // A change is visible to sessions before it is archived. A client that learned of it could use a number that a restore
 // returns again. A statement therefore notes the log index of everything that it reads, and its results, notices and
-// error are withheld until that index is archived. A successful commit ends the wait, because it follows those changes in
-// the Raft log and has been archived itself.
+// error are withheld until that index is archived. A successful commit ends the wait, because it follows those changes
+// in the Raft log and has been archived itself.
 //
 // Statistics note nothing, so that clients can monitor during an outage. For DDL, see redefinition.go.
 
 // unarchivedOutput is the state of a statement that has read an unarchived change.
 type unarchivedOutput struct {
-	index    uint64          // Log index to wait for, or 0 once it is archived.
-	messages []byte          // Encoded messages that the connection has not received yet.
-	err      *sqlstate.Error // The reason that a wait failed. All further output is discarded, and the statement must fail.
+	index    uint64 // Log index to wait for, or 0 once it is archived.
+	messages []byte // Encoded messages that the connection has not received yet.
+	// The reason that a wait failed. All further output is discarded, and the statement must fail.
+	err *sqlstate.Error
 }
 
 // maxPending is the number of bytes of results after which a statement waits instead of buffering more.
@@ -72,7 +73,8 @@ func (s *state) readKeys(id engine.SequenceID) (*keyset.Set, error) {
 	return set, err
 }
 
-// positionIndex returns the log index of the last change that defined a sequence or set its position in the given epoch.
+// positionIndex returns the log index of the last change that defined a sequence or set its position in the
+// given epoch.
 func (s *state) positionIndex(oid engine.OID, epoch uint64) uint64 {
 	if db, ok := s.backend.Catalog().DatabaseByOID(s.database); ok {
 		if seq, ok := db.SequenceByOID(oid); ok {
@@ -164,8 +166,8 @@ func (s *Session) releaseOutput() error {
 	return nil
 }
 
-// endPending is called with the result of a message whose statement has read an unarchived change. It returns the error to
-// report instead.
+// endPending is called with the result of a message whose statement has read an unarchived change. It returns the error
+// to report instead.
 func (s *Session) endPending(err error) error {
 	h := s.pending
 	switch {
@@ -185,8 +187,8 @@ func (s *Session) endPending(err error) error {
 	return err
 }
 
-// markOpenResults is called with the index that a failed statement has read. The transaction's cursors and portals may have
-// kept the data, and can be used again after ROLLBACK TO.
+// markOpenResults is called with the index that a failed statement has read. The transaction's cursors and portals may
+// have kept the data, and can be used again after ROLLBACK TO.
 func (s *Session) markOpenResults(index uint64) {
 	for _, p := range s.portals {
 		p.read = max(p.read, index)
@@ -205,8 +207,8 @@ func outranksArchive(e *sqlstate.Error) bool {
 		e.Code == sqlstate.CannotConnectNow
 }
 
-// commitsNext reports whether the next message has arrived, and is a Sync that commits changes. Waiting before that commit
-// would keep the transaction's row locks for a round trip to the archive.
+// commitsNext reports whether the next message has arrived, and is a Sync that commits changes. Waiting before that
+// commit would keep the transaction's row locks for a round trip to the archive.
 func (s *Session) commitsNext() bool {
 	return s.tx.state == txStarted && s.tx.overlay != nil &&
 		bytes.HasPrefix(s.conn.Ahead(), []byte("S\x00\x00\x00\x04"))

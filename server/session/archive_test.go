@@ -167,7 +167,9 @@ func TestPendingOutputIsComplete(t *testing.T) {
 			if want := c.ask(form(sql)); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: the response differs after a wait for the archive", sql)
 			}
-			if n := b.waits.Swap(0); n < 1 || n > 3 { // A statement can wait for a definition, for a notice, and at its end.
+
+			// A statement can wait for a definition, for a notice, and at its end.
+			if n := b.waits.Swap(0); n < 1 || n > 3 {
 				t.Errorf("%s: %d waits", sql, n)
 			}
 		}

@@ -93,7 +93,8 @@ func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err e
 	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
 }
 
-// AuditSetval implements values.Setter. It writes a setval call to the audit log if the call may have moved the sequence backward.
+// AuditSetval implements values.Setter. It writes a setval call to the audit log if the call may have moved the
+// sequence backward.
 func (h valuesHost) AuditSetval(
 	seq *engine.Sequence, handle values.Handle, state sequence.State, epoch uint64, err error,
 ) {

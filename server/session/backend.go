@@ -34,10 +34,11 @@ type Backend interface {
 
 // Archive is the part of a Backend that reports which changes would survive a restore from the archive.
 type Archive interface {
-	// Archived returns a log index up to which all changes are archived, or math.MaxUint64 without an archive. It is cheap.
+	// Archived returns a log index up to which all changes are archived, or math.MaxUint64 without an archive.
+	// It is cheap.
 	Archived() uint64
-	// LastChanges returns the log indexes of the last DDL and of the last change of any kind that this node has applied.
-	// Call it after reading the data.
+	// LastChanges returns the log indexes of the last DDL and of the last change of any kind that this node has
+	// applied. Call it after reading the data.
 	LastChanges() (catalog, all uint64)
 	// Redefinitions returns the DDL that may not be archived. It is cheap. Call it after reading the catalog.
 	Redefinitions() engine.Redefinitions

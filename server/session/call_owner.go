@@ -81,8 +81,9 @@ func (s *Session) imposesIndexPath() bool {
 	return s.settings.Isolated() || s.account().running.IndexPath
 }
 
-// checkTrusted rejects a call that would lend the current role's privileges to a third role, if the session has not chosen
-// the search path. Any role that can create a function in the path could otherwise capture a call with a better overload.
+// checkTrusted rejects a call that would lend the current role's privileges to a third role, if the session has not
+// chosen the search path. Any role that can create a function in the path could otherwise capture a call with a
+// better overload.
 func (s *Session) checkTrusted(c *spi.Call) error {
 	fn := c.Function
 	caller := s.tx.frame

@@ -16,7 +16,8 @@ const testTimeout = 2 * time.Minute
 func runSession(t testing.TB, s *Session) (waits bool, err error) {
 	t.Helper()
 
-	// The runtime can keep a stopped timer for long. Its function must not keep the session, whose memory tests measure.
+	// The runtime can keep a stopped timer for long. Its function must not keep the session, whose memory
+	// tests measure.
 	running := weak.Make(s)
 	timer := time.AfterFunc(testTimeout, func() {
 		if s := running.Value(); s != nil {

@@ -19,8 +19,10 @@ import (
 // an internal error, panics or closes the session. If the session closes, runAll starts a new one.
 type generatorConn struct {
 	script
-	next     func() (messages []pgproto3.FrontendMessage, sql string) // Returns the next statement's messages, or none at the end.
-	argument func() []byte                                            // Returns a parameter value for Bind; nil means NULL.
+	// Returns the next statement's messages, or none at the end.
+	next func() (messages []pgproto3.FrontendMessage, sql string)
+	// Returns a parameter value for Bind; nil means NULL.
+	argument func() []byte
 
 	shared Config // Holds the caches and the budget that the sessions share.
 

@@ -164,7 +164,8 @@ func TestSameSchemaGetsSameIDs(t *testing.T) {
 	for run := range 2 {
 		s := startWithIDs(t, idrange.Distinct)
 		admin := logIn(t, s.Pipe())
-		admin.exec(strings.Repeat("CREATE SEQUENCE other; DROP SEQUENCE other; ", run) + "SELECT") // The OIDs differ between the runs.
+		// The OIDs differ between the runs.
+		admin.exec(strings.Repeat("CREATE SEQUENCE other; DROP SEQUENCE other; ", run) + "SELECT")
 		admin.exec("CREATE DATABASE base")
 
 		c := logInTo(t, s.Pipe(), "base")

@@ -8,8 +8,8 @@ import (
 
 // This file holds what differs in a session that reports PostgreSQL 16 or later. See settings.VersionParameter.
 
-// parseLaterSyntax is called if sql has failed to parse with the error err. It accepts the SQL/JSON that Django sends to a
-// later version. The result is not cached, because sessions that report version 15 share the cache.
+// parseLaterSyntax is called if sql has failed to parse with the error err. It accepts the SQL/JSON that Django sends
+// to a later version. The result is not cached, because sessions that report version 15 share the cache.
 func (s *Session) parseLaterSyntax(sql string, literals parser.Strings, err error) ([]parser.RawStmt, error) {
 	code := sqlstate.CodeOf(err)
 	if (code != sqlstate.SyntaxError && code != sqlstate.FeatureNotSupported) || !s.settings.ReportsLaterVersion() {

@@ -125,7 +125,8 @@ func (c *cell) first() int64 {
 	return 1
 }
 
-// owner runs SQL as the owner of the sequence. If possible it uses another session, which leaves the caller's path warm.
+// owner runs SQL as the owner of the sequence. If possible it uses another session, which leaves the
+// caller's path warm.
 func (c *cell) owner(sql string) {
 	c.t.Helper()
 	if c.kind.has(temporary | uncommitted) {

@@ -249,7 +249,8 @@ type rule struct {
 //
 // Every form runs every rule on a plain sequence, and every main form runs every rule on every main kind. All other
 // pairs run the rules that are marked "everywhere". The short form of the test has one step less: it runs every rule
-// for the main forms on a plain sequence, and the marked rules where either the form is a main one or the kind is plain.
+// for the main forms on a plain sequence, and the marked rules where either the form is a main one or the
+// kind is plain.
 func rulesFor(f form, k kind, short bool) []rule {
 	complete := k.has(plain) || (!f.has(variant) && !k.has(variant))
 	if short {

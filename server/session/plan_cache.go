@@ -31,8 +31,8 @@ func (s *Session) cachedPlan(sql string, declared []pgtypes.OID) *prepared {
 	return p
 }
 
-// planAndCache analyzes the only statement of a text. It caches the result if the text is likely to be sent again, which
-// the shared cache of syntax trees decides.
+// planAndCache analyzes the only statement of a text. It caches the result if the text is likely to be sent again,
+// which the shared cache of syntax trees decides.
 func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtypes.OID) (*prepared, error) {
 	p := &prepared{text: raw.Text, stmt: raw.Stmt, declared: declared, sharable: true}
 	if declared == nil && !s.restoringDump() {
@@ -54,8 +54,9 @@ func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtyp
 	return p, nil
 }
 
-// planByShape derives a statement's plan from the plan of its shape, or returns nil if that is not possible. It analyzes a
-// shape only after a statement of that shape has been planned without notices, because they would be sent twice.
+// planByShape derives a statement's plan from the plan of its shape, or returns nil if that is not possible.
+// It analyzes a shape only after a statement of that shape has been planned without notices, because they
+// would be sent twice.
 func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
 	e := evaluator{s}
 	key := p.shape.Key
@@ -91,8 +92,8 @@ func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
 	return shared.plan.Bind(p.shape, e), nil
 }
 
-// keepPlan caches a plan. It evicts random plans to make room, and all plans for other catalogs, because each of them keeps
-// its catalog in memory.
+// keepPlan caches a plan. It evicts random plans to make room, and all plans for other catalogs, because each of them
+// keeps its catalog in memory.
 func (s *Session) keepPlan(sql string, p *prepared) {
 	s.dropPlan(sql)
 	var bytes int64

@@ -33,10 +33,11 @@ func TestShapesAreNotObservable(t *testing.T) {
 	}
 
 	shared := map[string]bool{
-		"INSERT INTO t (i) VALUES (#::int8::int2) RETURNING id, i":                                false,
-		"INSERT INTO t (s) VALUES (#::varchar(2)) RETURNING id, s":                                true,
-		"INSERT INTO t (v, i) VALUES ('é', #) RETURNING id, i, 5":                                 true,
-		"INSERT INTO t (i, s) VALUES (#, #::time(7)) RETURNING id":                                false, // Analysis warns.
+		"INSERT INTO t (i) VALUES (#::int8::int2) RETURNING id, i": false,
+		"INSERT INTO t (s) VALUES (#::varchar(2)) RETURNING id, s": true,
+		"INSERT INTO t (v, i) VALUES ('é', #) RETURNING id, i, 5":  true,
+		// Analysis warns.
+		"INSERT INTO t (i, s) VALUES (#, #::time(7)) RETURNING id":                                false,
 		"INSERT INTO t (b) VALUES (#) ON CONFLICT (b) DO UPDATE SET i = 7 RETURNING id, i":        true,
 		"INSERT INTO t (i, b) VALUES (#, $1)":                                                     false,
 		"INSERT INTO w (i) VALUES (#) RETURNING id":                                               false,

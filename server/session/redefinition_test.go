@@ -112,7 +112,8 @@ func TestHarmlessDDLStopsNoCall(t *testing.T) {
 		"create or replace function next_id() returns bigint language sql as $$select nextval('s')$$; create or replace view ids as select nextval('s')",
 		"create function new() returns int return 1; drop function pick(int); alter sequence s2 rename to new; alter table orders add column new int",
 		"drop schema staged cascade; create schema tenant; create sequence tenant.s; create sequence tenant.q",
-		"alter database postgres set app.flag = on; alter role postgres set search_path = staged", // These affect only new sessions.
+		// These affect only new sessions.
+		"alter database postgres set app.flag = on; alter role postgres set search_path = staged",
 		"alter database other rename to renamed",
 	} {
 		r := withUnarchived(t, ddl, "set search_path = live, public", calls, query)
@@ -121,7 +122,8 @@ func TestHarmlessDDLStopsNoCall(t *testing.T) {
 		}
 	}
 
-	// A name that is in two schemas of the path depends on the privileges of the first, but a deployment may repeat them.
+	// A name that is in two schemas of the path depends on the privileges of the first, but a deployment may
+	// repeat them.
 	const ddl = "grant usage on schema live to app; grant all on schema public, staged to app; create role new; alter role app password 'new'; grant team to app"
 	if r := withUnarchived(t, ddl, "set search_path = live, public", "select nextval('twice')", query); r.code != "" {
 		t.Errorf("after %s: %+v", ddl, r)

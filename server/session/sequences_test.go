@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// stateCases cover the functions that share a session's state with nextval. Each line is a query, followed by its values
-// or its SQLSTATE after an arrow. A case starts as the superuser; the role joe has no privileges.
+// stateCases cover the functions that share a session's state with nextval. Each line is a query, followed by its
+// values or its SQLSTATE after an arrow. A case starts as the superuser; the role joe has no privileges.
 var stateCases = map[string]string{
 	"privileges of setval, currval and lastval": `
 		CREATE SEQUENCE s; SELECT nextval('s')                                -> 1

@@ -104,7 +104,8 @@ func (s *state) readSettings() {
 		!s.settingsCache.logged.Enabled()
 }
 
-// sameConstants reports whether two styles give each constant the same value. Folding a cast to text uses the output settings.
+// sameConstants reports whether two styles give each constant the same value. Folding a cast to text uses the
+// output settings.
 func sameConstants(a, b *pgtypes.Style) bool {
 	return a.Dates == b.Dates && a.Order == b.Order && a.Escape == b.Escape && a.FloatDigits == b.FloatDigits &&
 		a.Intervals == b.Intervals && a.Zone.String() == b.Zone.String()

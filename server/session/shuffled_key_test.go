@@ -8,8 +8,8 @@ import (
 	"seqd/server/session/sessiontest"
 )
 
-// TestShuffledKeyWarnings checks the warning about keys that do not ascend, and the safe cases that resemble it. Only the
-// last statement of a case can warn.
+// TestShuffledKeyWarnings checks the warning about keys that do not ascend, and the safe cases that resemble it. Only
+// the last statement of a case can warn.
 func TestShuffledKeyWarnings(t *testing.T) {
 	const (
 		shuffle  = "ALTER SEQUENCE t_id_seq SET (values = shuffled)"

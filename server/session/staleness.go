@@ -216,8 +216,8 @@ func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 		WithHint("Connect to another node, or increase seqd.max_staleness (-1 disables the limit).")
 }
 
-// meansNoLeader reports whether a wait for the leader has failed because there is none. If full disks are the cause, the
-// error names them.
+// meansNoLeader reports whether a wait for the leader has failed because there is none. If full disks are the cause,
+// the error names them.
 func meansNoLeader(code sqlstate.Code) bool {
 	return code == sqlstate.CannotConnectNow || code == sqlstate.DiskFull
 }

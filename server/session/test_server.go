@@ -13,9 +13,9 @@ import (
 	"seqd/server/sql/query"
 )
 
-// This file handles the statements that PostgreSQL rejects, but that seqd can run and has run in earlier releases. A test
-// server rejects them, so that a test does not pass wrongly. Any other server warns, because programs may rely on them.
-// If one of the versions from 15 to 18 accepts a statement, a test server only warns too.
+// This file handles the statements that PostgreSQL rejects, but that seqd can run and has run in earlier releases. A
+// test server rejects them, so that a test does not pass wrongly. Any other server warns, because programs may rely on
+// them. If one of the versions from 15 to 18 accepts a statement, a test server only warns too.
 
 // tolerance holds what a transaction has done that PostgreSQL restricts.
 type tolerance struct {
@@ -36,8 +36,8 @@ type warningKind struct {
 var versionDependent = regexp.MustCompile(`^(invalid input syntax for type oid: "\s*[-+]?0[xX]|` +
 	`interval out of range|cannot subtract infinite timestamps|cannot cast jsonb null )`)
 
-// Tolerate implements query.Session. An index never rejects the rows of a dump, because a column may lack the type that it
-// has in PostgreSQL.
+// Tolerate implements query.Session. An index never rejects the rows of a dump, because a column may lack the type that
+// it has in PostgreSQL.
 func (e evaluator) Tolerate(err *sqlstate.Error) error {
 	s := e.s
 	aboutRow := err.Code == sqlstate.ProgramLimitExceeded || query.IsAboutData(err)
@@ -71,8 +71,8 @@ func (x ddlSession) EnumCreated(enum engine.OID) {
 	}
 }
 
-// LabelAdded implements ddl.Session. From version 17 on, PostgreSQL exempts the labels of a type that the same transaction
-// has created, unless either statement ran in a subtransaction.
+// LabelAdded implements ddl.Session. From version 17 on, PostgreSQL exempts the labels of a type that the same
+// transaction has created, unless either statement ran in a subtransaction.
 func (x ddlSession) LabelAdded(enum, label engine.OID) {
 	s := x.s
 
@@ -123,8 +123,8 @@ func (e evaluator) UseLabel(enum *engine.Type, label *engine.Label) error {
 // DroppingOwnDatabase implements ddl.Session.
 func (x ddlSession) DroppingOwnDatabase(name string) { x.s.session.droppingOwnDatabase(name) }
 
-// droppingOwnDatabase implements sessionHooks. Frameworks recreate their test database from a session in "postgres", which
-// fails if that is the test database. They often hide the server's hint, so the remedy goes to the server log.
+// droppingOwnDatabase implements sessionHooks. Frameworks recreate their test database from a session in "postgres",
+// which fails if that is the test database. They often hide the server's hint, so the remedy goes to the server log.
 func (s *Session) droppingOwnDatabase(name string) {
 	if s.directory.TestServer && name == dbname.Default {
 		s.log.Warn("a client tried to recreate the default database",

@@ -8,8 +8,8 @@ import (
 	"seqd/server/sql/pgtypes"
 )
 
-// The reader of an outbox table takes the rows whose transaction ID is below the xmin of its snapshot, and continues after
-// the last one. It misses no row as long as these rules hold:
+// The reader of an outbox table takes the rows whose transaction ID is below the xmin of its snapshot, and continues
+// after the last one. It misses no row as long as these rules hold:
 //   - A transaction that asks for its ID gets a higher one than every transaction that had asked for its own and has
 //     committed a change. This holds across nodes and restarts.
 //   - A statement sees the rows of every transaction that its snapshot shows as finished. This holds only for the

@@ -23,8 +23,9 @@
 //     LIKE 'prefix%', min, max and ORDER BY with LIMIT. Queries never use an index that calls a user-defined function.
 //   - An oversized index row is accepted if its size comes from jsonb, an array or a user-defined function.
 //   - If an expression of an index fails for a row that seqd has accepted with a warning, queries scan the table.
-//   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege. The function
-//     of a unique index also finds names in its own schema and in public, if the session's search path lacks them.
+//   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege.
+//     The function of a unique index also finds names in its own schema and in public, if the session's search
+//     path lacks them.
 //   - The values of parameters do not count when the planner decides whether a partial index applies.
 //   - A DEFERRABLE unique constraint makes the second of two transactions wait at its INSERT. In IMMEDIATE mode, it is
 //     checked before any AFTER trigger fires.

@@ -99,7 +99,8 @@ func (s *etcdSession) receive(in []byte, out *[]byte) (rest []byte, done bool, e
 		body := in[frameHeader:size]
 		trailers := kind == headersFrame && flags&endStream != 0
 		switch {
-		// A call that fails has trailers, but no response message. A reset with the code 0 follows some successful calls.
+		// A call that fails has trailers, but no response message. A reset with the code 0 follows some
+		// successful calls.
 		case trailers && !s.answered, kind == goAwayFrame, kind == resetFrame && string(body) != "\x00\x00\x00\x00":
 			return nil, false, fmt.Errorf("etcd rejected a request with an HTTP/2 frame of type %d: %q", kind, body)
 		case trailers:

@@ -326,7 +326,8 @@ func TestFedSequenceHasNoPool(t *testing.T) {
 	ids.WantNext(map[string]int64{"s": shop.Number("SELECT max_value + 1 FROM pg_sequences")})
 }
 
-// TestOldGeneratorStillRuns has a generator that stores its IDs, one that only uses its sequence, and one that is far behind.
+// TestOldGeneratorStillRuns has a generator that stores its IDs, one that only uses its sequence, and one that
+// is far behind.
 func TestOldGeneratorStillRuns(t *testing.T) {
 	t.Parallel()
 

@@ -49,7 +49,8 @@ func newShop(t *testing.T, sequences string) *company {
 	return c
 }
 
-// localize replaces the addresses and paths of the manual. It also disables the estimate of a restore, which could hide a fault.
+// localize replaces the addresses and paths of the manual. It also disables the estimate of a restore, which could
+// hide a fault.
 func (c *company) localize(text string) string {
 	const reader = " options=-crole=pg_read_all_data"
 	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.DSN(),
@@ -65,7 +66,8 @@ var (
 	spaces     = regexp.MustCompile(` +`)
 )
 
-// followTranscript runs the command that a section shows with a prompt, and compares its output except for large numbers.
+// followTranscript runs the command that a section shows with a prompt, and compares its output except for
+// large numbers.
 func (c *company) followTranscript(page, heading string) {
 	c.t.Helper()
 	c.save("ids.yaml", c.localize(manual.Code(c.t, advancePage, "The file")[0]))
@@ -121,8 +123,8 @@ func (c *company) useShop(n int) {
 		"INSERT INTO counters VALUES ('invoice', 1) ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last")
 }
 
-// TestRestoreProcedure runs the commands of the manual. After the data was saved, the old server created a sequence, and
-// returned IDs of every kind.
+// TestRestoreProcedure runs the commands of the manual. After the data was saved, the old server created a sequence,
+// and returned IDs of every kind.
 func TestRestoreProcedure(t *testing.T) {
 	t.Parallel()
 
@@ -169,7 +171,8 @@ func TestRestoreProcedure(t *testing.T) {
 	}
 }
 
-// TestRehearsal restores a test copy while production stores IDs. The real step 3 must fail, and lead to the right steps.
+// TestRehearsal restores a test copy while production stores IDs. The real step 3 must fail, and lead to the
+// right steps.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
 
@@ -200,7 +203,8 @@ func TestRehearsal(t *testing.T) {
 	c.ids.Exec("SELECT nextval('orders'), nextval('events'), nextval('customer_numbers'), nextval('tickets', 'acme')")
 }
 
-// After a restore that has lost nothing, the command has no key to load. seqd.resume warns about that, but the command must not.
+// After a restore that has lost nothing, the command has no key to load. seqd.resume warns about that, but the
+// command must not.
 func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	t.Parallel()
 
@@ -217,7 +221,8 @@ func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	}
 }
 
-// TestRenumberADuplicate follows the hint for two documents with one number, during a hold. seqd knows only the document "b".
+// TestRenumberADuplicate follows the hint for two documents with one number, during a hold. seqd knows only the
+// document "b".
 func TestRenumberADuplicate(t *testing.T) {
 	t.Parallel()
 

@@ -98,7 +98,8 @@ CREATE SEQUENCE orders MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuf
 
 	shop.Exec("ALTER TABLE tickets ALTER id SET DEFAULT nextval('ticket_numbers')")
 	shop.Exec("ALTER TABLE discounts ALTER id SET DEFAULT nextval('coupons')")
-	tooltest.WantLine(t, tooltest.Seqd(t, 1, "doctor", shop.DSN()), "4 findings (4 notes)") // No column owns the loaded sequences.
+	// No column owns the loaded sequences.
+	tooltest.WantLine(t, tooltest.Seqd(t, 1, "doctor", shop.DSN()), "4 findings (4 notes)")
 
 	shop.WantNext(map[string]int64{"ticket_numbers": 11, "coupons": -1, "orders": 1000000000, "events": lastEvent + 1})
 	next := shop.Number("SELECT nextval('ticket_numbers', 'acme')")

@@ -118,8 +118,8 @@ func TestKeyMemory(t *testing.T) {
 	}
 }
 
-// TestRepairAfterARevert follows "Stored IDs are ahead". seqd was started from an old copy, and has given the documents n1
-// and n2 numbers that their table has rejected. The number of the document w was never stored.
+// TestRepairAfterARevert follows "Stored IDs are ahead". seqd was started from an old copy, and has given the documents
+// n1 and n2 numbers that their table has rejected. The number of the document w was never stored.
 func TestRepairAfterARevert(t *testing.T) {
 	t.Parallel()
 

@@ -10,7 +10,8 @@ import (
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
-// TestBehindPooler checks that each protocol works behind PgBouncer or is rejected with a remedy, and leaves nothing behind.
+// TestBehindPooler checks that each protocol works behind PgBouncer or is rejected with a remedy, and leaves
+// nothing behind.
 func TestBehindPooler(t *testing.T) {
 	t.Parallel()
 

@@ -13,18 +13,24 @@ import (
 
 // Names of the checkers, and the guarantee that each one checks.
 const (
-	checkerOutcome      = "outcome"      // A statement took effect if and only if it succeeded, unless its outcome is unknown.
-	checkerAtomicity    = "atomicity"    // A transaction takes effect completely or not at all, with its triggers' rows.
-	checkerExclusion    = "exclusion"    // No two committed transactions held a lock at once, and no two clients a worker ID.
-	checkerVisibility   = "visibility"   // A statement that starts after DDL was acknowledged uses the new definition.
-	checkerUniqueness   = "uniqueness"   // No value, lease token or number from a counter row is returned twice.
-	checkerOrder        = "order"        // Time-ordered values increase across nodes, and seqd.advance is obeyed.
-	checkerTime         = "time"         // A time-ordered value encodes a time at most one second after its call.
-	checkerShuffle      = "shuffle"      // A shuffled value is within the sequence's range, and is not its plain position.
-	checkerKeys         = "keys"         // Each key is linearizable, and only a call with an unknown outcome leaves a gap.
-	checkerRequests     = "requests"     // Calls with the same key and request ID return the same value.
-	checkerGapless      = "gapless"      // Numbers that a trigger takes from a row have no gaps, even with retries.
-	checkerOffline      = "offline"      // No node returns a value that it cached before a completed setval, ALTER or DROP.
+	// A statement took effect if and only if it succeeded, unless its outcome is unknown.
+	checkerOutcome = "outcome"
+	// A transaction takes effect completely or not at all, with its triggers' rows.
+	checkerAtomicity = "atomicity"
+	// No two committed transactions held a lock at once, and no two clients a worker ID.
+	checkerExclusion  = "exclusion"
+	checkerVisibility = "visibility" // A statement that starts after DDL was acknowledged uses the new definition.
+	checkerUniqueness = "uniqueness" // No value, lease token or number from a counter row is returned twice.
+	checkerOrder      = "order"      // Time-ordered values increase across nodes, and seqd.advance is obeyed.
+	checkerTime       = "time"       // A time-ordered value encodes a time at most one second after its call.
+	// A shuffled value is within the sequence's range, and is not its plain position.
+	checkerShuffle = "shuffle"
+	// Each key is linearizable, and only a call with an unknown outcome leaves a gap.
+	checkerKeys     = "keys"
+	checkerRequests = "requests" // Calls with the same key and request ID return the same value.
+	checkerGapless  = "gapless"  // Numbers that a trigger takes from a row have no gaps, even with retries.
+	// No node returns a value that it cached before a completed setval, ALTER or DROP.
+	checkerOffline      = "offline"
 	checkerErrors       = "errors"       // No statement fails with an internal error or another unexpected SQLSTATE.
 	checkerAvailability = "availability" // No node exits by itself. After a fault, all serve, agree and hold no locks.
 )

@@ -119,7 +119,8 @@ func TestFewCommits(t *testing.T) {
 	}
 }
 
-// TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches the sequence.
+// TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches
+// the sequence.
 func TestAnnouncementsAreInvisible(t *testing.T) {
 	t.Parallel()
 

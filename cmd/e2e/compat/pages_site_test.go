@@ -59,7 +59,8 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 	sqltest.Connect(t, seqd.DSN()).Exec("CREATE DATABASE ids")
 	sqltest.Connect(t, seqd.DSN()).Exec("CREATE ROLE with_password")
 	sqltest.Connect(t, s.ids).Exec(codeOf(t, "applications.md", "Preparing the sequence", s.placeholders)[0])
-	sqltest.Connect(t, s.ids).Exec("SELECT seqd.advance('orders', 999999)") // The checks recognize these IDs by their seven digits.
+	// The checks recognize these IDs by their seven digits.
+	sqltest.Connect(t, s.ids).Exec("SELECT seqd.advance('orders', 999999)")
 
 	sqltest.Connect(t, pg.DSN("postgres")).Exec("CREATE DATABASE shop")
 	sqltest.Connect(t, s.shop).Exec(shopSchema)

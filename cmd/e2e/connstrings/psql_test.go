@@ -24,7 +24,8 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 // cases has one connection string on each line. Variables precede it, and end with " |". The word after a "!" is a part
 // of the error with which seqd rejects a string on purpose. See newLab for the words in braces, and the files.
 //
-// The server A has TLS, the role "secret" needs a password there, and the role "certified" a certificate. B is a standby.
+// The server A has TLS, the role "secret" needs a password there, and the role "certified" a certificate. B
+// is a standby.
 const cases = `
 host=127.0.0.1 port={A}
   host = '127.0.0.1'	port=' {A}'dbname=my\ db

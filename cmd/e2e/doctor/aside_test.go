@@ -43,7 +43,8 @@ CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
 	p.contains(p.doctor(2, "--widen", "live_id_seq"), "no smallint or integer column that is in use")
 
 	p.conn.Exec("ALTER TABLE computed ENABLE ROW LEVEL SECURITY")
-	p.contains(p.doctor(0, "--print-grants", "checker"), "ALTER ROLE checker BYPASSRLS") // Only a function links the table to s.
+	// Only a function links the table to s.
+	p.contains(p.doctor(0, "--print-grants", "checker"), "ALTER ROLE checker BYPASSRLS")
 }
 
 // testUncompared checks that a sequence whose values are in no known column is never presented as checked, and that it

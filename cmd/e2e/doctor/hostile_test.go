@@ -34,8 +34,8 @@ type hostileServer struct {
 }
 
 // TestHostileOwner runs every command, and the SQL that they print, as a superuser. None may call the owner's code.
-// It uses the newest PostgreSQL, which has the most places for code. It repeats the commands on the oldest, which evaluates
-// a partition key as soon as the table is opened.
+// It uses the newest PostgreSQL, which has the most places for code. It repeats the commands on the oldest, which
+// evaluates a partition key as soon as the table is opened.
 func TestHostileOwner(t *testing.T) {
 	t.Parallel()
 

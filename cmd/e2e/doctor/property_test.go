@@ -17,7 +17,8 @@ import (
 )
 
 // tryInserts defines a function that inserts into a table as an application would, undoes everything, and returns the
-// error, or an empty string. Only a duplicate counts for the two pooled styles, because they can also leave the sequence's range.
+// error, or an empty string. Only a duplicate counts for the two pooled styles, because they can also leave the
+// sequence's range.
 const tryInserts = `
 CREATE FUNCTION try_inserts(tab text, style text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
@@ -210,7 +211,8 @@ func (p testDatabase) findings() map[string][]finding {
 
 // TestNextInsertsSucceed generates sequences and tables in any state, and lets PostgreSQL judge what seqd doctor says
 // about them, both before and after its fixes:
-//   - If doctor finds nothing about the next inserts, or says "fixed", they succeed however the application gets its IDs.
+//   - If doctor finds nothing about the next inserts, or says "fixed", they succeed however the application
+//     gets its IDs.
 //   - If doctor calls a duplicate or a rejected value critical, plain inserts fail.
 //   - After the fixes of the first report, plain inserts succeed, unless the report has said that they would not.
 func TestNextInsertsSucceed(t *testing.T) {

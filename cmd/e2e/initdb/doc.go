@@ -1,2 +1,3 @@
-// Package initdb tests the initialization of a new cluster: --password-file, --superuser, --database, --locale and --init.
+// Package initdb tests the initialization of a new cluster: --password-file, --superuser, --database,
+// --locale and --init.
 package initdb

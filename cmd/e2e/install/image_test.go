@@ -151,7 +151,8 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 	c.expect(0, "accepting connections", "pg_isready")
 	c.expect(0, "healthy: node", i.Healthcheck.Test[1:]...)
 	c.stop()
-	c.start("--listen", "127.0.0.1:6000").awaitLog("ready:", 1).await(c.healthy).stop() // The cluster port moves to 6100.
+	// The cluster port moves to 6100.
+	c.start("--listen", "127.0.0.1:6000").awaitLog("ready:", 1).await(c.healthy).stop()
 	c.expect(1, "no response", i.Healthcheck.Test[1:]...)
 }
 

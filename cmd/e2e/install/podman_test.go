@@ -191,7 +191,8 @@ func testVariables(p podman) {
 		p.t.Errorf("the data directory has the mode %v, want 0700", info.Mode())
 	}
 
-	p.expect("", "exec", "--user", "1234", "seqd", "sh", "-c", "pg_isready -q") // This user cannot enter the working directory.
+	// This user cannot enter the working directory.
+	p.expect("", "exec", "--user", "1234", "seqd", "sh", "-c", "pg_isready -q")
 	p.stop()
 
 	p.start("-e", "POSTGRES_HOST_AUTH_METHOD=trust")

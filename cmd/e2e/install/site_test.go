@@ -185,7 +185,8 @@ func (s *site) play(blocks []manual.Block) {
 	}
 }
 
-// settingsNotice matches the lines in which a command reports which settings and user it has chosen. The pages omit them.
+// settingsNotice matches the lines in which a command reports which settings and user it has chosen. The
+// pages omit them.
 var settingsNotice = regexp.MustCompile(`(?m)^seqd: (using .* /etc/seqd/seqd.yaml|writing files as user .*)\n`)
 
 // expect runs a line whose output the page shows. It repeats the checks of a cluster's state, as an operator would.

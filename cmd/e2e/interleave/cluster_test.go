@@ -141,7 +141,8 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 		m.forward.StartInitialSync()
 	}
 
-	logger = slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelError})) // Shows the cause of XX000.
+	// Shows the cause of XX000.
+	logger = slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	m.shared = session.Config{
 		Directory:  session.NewDirectory(),
 		Statements: session.NewStatementCache(),

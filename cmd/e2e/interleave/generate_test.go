@@ -51,7 +51,8 @@ type profile struct {
 	switches, pauses, transfers float64
 	// Probabilities for each request: of BEGIN, SAVEPOINT, COMMIT, a new session, and a new sequence.
 	begins, savepoints, ends, reconnects, creations float64
-	// Probabilities after a change: of the same kind of change, of the session's first temporary table, and of builder.try.
+	// Probabilities after a change: of the same kind of change, of the session's first temporary table, and of
+	// builder.try.
 	repeats, temporaries, trials float64
 }
 

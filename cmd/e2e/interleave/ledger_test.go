@@ -156,7 +156,8 @@ func (c counter) repeats() violation {
 	return violation{}
 }
 
-// secrets checks that one range of a shuffled sequence has one secret. Two secrets would repeat values too rarely for a test.
+// secrets checks that one range of a shuffled sequence has one secret. Two secrets would repeat values too
+// rarely for a test.
 func (c counter) secrets() violation {
 	var a *fact
 	for _, b := range c.values {
@@ -258,8 +259,8 @@ func (c counter) offsets() violation {
 
 		limit := f.hi
 		if position, ok := c.imported[c.key]; ok {
-			// The key skips if the load came first. Otherwise it gets the last value within the offset, which is up to one
-			// step before the limit if INCREMENT has grown since.
+			// The key skips if the load came first. Otherwise it gets the last value within the offset, which is up to
+			// one step before the limit if INCREMENT has grown since.
 			limit = min(limit-(maxIncrement-1), position+f.lo)
 		} else if c.loaded[c.key] || c.touched[c.key] < f.n {
 			continue

@@ -46,9 +46,10 @@ type object struct {
 	// The values are not checked after a reversal or an unknown outcome, or if the sequence has had both CYCLE and a
 	// near limit.
 	unchecked, cycled, limited bool
-	excludesCycle              bool           // With CYCLE, a loaded request does not advance its key, and a loaded key ignores the offset.
-	importer                   *client        // The session that has last imported a key.
-	failures                   map[string]int // Number of recent failures, by kind of statement.
+	// With CYCLE, a loaded request does not advance its key, and a loaded key ignores the offset.
+	excludesCycle bool
+	importer      *client        // The session that has last imported a key.
+	failures      map[string]int // Number of recent failures, by kind of statement.
 	ledger
 	committed map[string]string // The properties; an absent one is the empty string.
 	changed   map[string]int    // The time of each property's last change.

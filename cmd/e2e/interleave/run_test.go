@@ -47,8 +47,9 @@ func (r *run) violate(o *object, rule, format string, args ...any) {
 
 // play runs one seed in the current bubble.
 func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
-	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // Time-ordered values need a date after their epoch.
-	cryptotest.SetGlobalRandom(t, seed)                                 // Determines the generated secrets.
+	// Time-ordered values need a date after their epoch.
+	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))
+	cryptotest.SetGlobalRandom(t, seed) // Determines the generated secrets.
 	r := &run{
 		cluster:   cluster{t: t},
 		random:    rand.New(rand.NewPCG(seed, uint64(size))),

@@ -357,7 +357,8 @@ var catalogStatements = []generator{
 	{"CREATE SEQUENCE", cataloging, 0.2, create},
 	{"CREATE TEMPORARY SEQUENCE", sessional, 0.3, create},
 	{"CREATE TEMPORARY TABLE", sessional, 2, func(g *builder) {
-		if slices.ContainsFunc(g.c.log, func(e entry) bool { return e.write != nil }) { // The table itself is irrelevant, but can affect the rest of a transaction.
+		// The table itself is irrelevant, but can affect the rest of a transaction.
+		if slices.ContainsFunc(g.c.log, func(e entry) bool { return e.write != nil }) {
 			g.global(fmt.Sprintf("CREATE TEMPORARY TABLE t%d (n integer)", g.tick()), func(e *effect) {
 				e.c.temporary = true
 			})

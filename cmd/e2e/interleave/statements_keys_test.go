@@ -90,7 +90,8 @@ func (g *builder) otherImports() bool {
 	return other != nil && other != g.c && slices.ContainsFunc(other.log, func(e entry) bool { return e.object == g.o })
 }
 
-// importBesideSkip loads a new key with a low value. If another session has done that and not committed, it skips instead.
+// importBesideSkip loads a new key with a low value. If another session has done that and not committed, it
+// skips instead.
 func importBesideSkip(g *builder) {
 	o := g.o
 	if g.otherImports() {

@@ -24,7 +24,8 @@ func (g *builder) alterTable(format string, rewrites bool, pairs ...string) {
 	})
 }
 
-// recreate replaces a sequence with another of the same name, which starts above it. A concurrent statement can use either.
+// recreate replaces a sequence with another of the same name, which starts above it. A concurrent statement
+// can use either.
 func recreate(g *builder) {
 	o, name, position := g.o, g.name, g.farAhead()
 	if o.family != ascending || o.owner != nil {

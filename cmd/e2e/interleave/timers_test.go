@@ -164,7 +164,8 @@ func TestNoCallWaitsForATimer(t *testing.T) {
 
 // startIdle starts three nodes with timersSchema, and waits until a new leader has nothing left to wait for.
 func (c *cluster) startIdle(archived bool) {
-	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // Time-ordered values need a date after their epoch.
+	// Time-ordered values need a date after their epoch.
+	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))
 	if archived {
 		c.archive = memstore.New("archive")
 	}

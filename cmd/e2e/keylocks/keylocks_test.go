@@ -239,7 +239,8 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 	a, b := teams(t)
 	b.expect("RESET ROLE; CREATE VIEW public.v AS TABLE sequence_keys; GRANT ALL ON public.v TO a", "")
 	a.expect("CREATE VIEW a.v AS TABLE sequence_requests; CREATE TABLE a.sequence_keys ()", "")
-	b.expect("BEGIN; LOCK sequence_keys, sequence_requests IN ROW EXCLUSIVE MODE", "") // A request for a stronger lock would wait.
+	// A request for a stronger lock would wait.
+	b.expect("BEGIN; LOCK sequence_keys, sequence_requests IN ROW EXCLUSIVE MODE", "")
 
 	for _, table := range []string{"public.sequence_keys", "public.sequence_requests", "public.v", "a.v"} {
 		for _, mode := range []string{"ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE",
@@ -318,7 +319,8 @@ func (c client) startWaiting(sql string) (wait func()) {
 	}
 }
 
-// TestLoadBesideAnOffset runs a load and a change of the key offset at the same time. The key must end up after the offset.
+// TestLoadBesideAnOffset runs a load and a change of the key offset at the same time. The key must end up
+// after the offset.
 func TestLoadBesideAnOffset(t *testing.T) {
 	for name, change := range map[string]string{
 		"resume":      "SELECT seqd.resume('s', skip => 1000)",

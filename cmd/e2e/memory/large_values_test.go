@@ -104,7 +104,8 @@ func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 	fill(t, c, "CREATE SEQUENCE s#")
 	expect(t, c, "SET ROLE small; CREATE TABLE mine (id serial PRIMARY KEY); COMMENT ON TABLE mine IS 'small'", "")
 	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 20_000)+"'", "")
-	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 100_000)+"'", "53200") // This would take most of the reserve.
+	// This would take most of the reserve.
+	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 100_000)+"'", "53200")
 	expect(t, c, "SET ROLE large; CREATE SEQUENCE another", "53200")
 	expect(t, c, "RESET ROLE; DROP TABLE t0; SET ROLE large; CREATE SEQUENCE another", "")
 }

@@ -101,8 +101,8 @@ type advanceReport struct {
 	Suspended []string
 }
 
-// runAdvance runs seqd advance, and requires an exit status. It first passes each sequence's status to accepts, so that a
-// violation has the script for that sequence.
+// runAdvance runs seqd advance, and requires an exit status. It first passes each sequence's status to accepts, so that
+// a violation has the script for that sequence.
 func (w *world) runAdvance(
 	exit int, accepts func(about subject, status string) bool, flags ...string,
 ) (report advanceReport) {
@@ -148,8 +148,8 @@ func (w *world) checkHealthyCluster() {
 	w.useAll()
 }
 
-// holdAndAdvance follows the restore procedure, in which lose is restoreBackup or recoverNode. The skip and the margin are
-// often too small to prevent a duplicate, so that only the stored IDs do.
+// holdAndAdvance follows the restore procedure, in which lose is restoreBackup or recoverNode. The skip and the margin
+// are often too small to prevent a duplicate, so that only the stored IDs do.
 func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *node) {
 	for _, about := range w.subjects() {
 		if about.kind.shuffled() && !about.lineage().mustServe { // seqd advance rejects a sequence without its secret.
@@ -252,8 +252,8 @@ func (w *world) checkRestoredCluster() {
 	}, "--check")
 }
 
-// resumeAllBut runs seqd advance with a file that lacks one sequence. That one must be named and stay held, and the others
-// must serve.
+// resumeAllBut runs seqd advance with a file that lacks one sequence. That one must be named and stay held, and the
+// others must serve.
 func (w *world) resumeAllBut(omitted subject, flags []string) {
 	listed := slices.DeleteFunc(w.subjects(), func(s subject) bool { return s == omitted })
 	w.writeIDsFile(listed)

@@ -23,7 +23,8 @@ var archiveServer = pgserver.Options{
 	},
 }
 
-// margins lists the values of --archive-margin, where "" is the default. The clients exhaust the small ones in an outage.
+// margins lists the values of --archive-margin, where "" is the default. The clients exhaust the small ones
+// in an outage.
 var margins = []string{"", "3000", "0", "100"}
 
 // archive is the state of a world that has an archive.

@@ -21,7 +21,8 @@ CREATE SEQUENCE orders; CREATE SEQUENCE events CACHE 20 WITH (order = node);
 CREATE SEQUENCE tickets; CREATE SEQUENCE invoices WITH (retain = 'forever');
 `
 
-// applicationFile is the file for seqd advance. Its parameters are the addresses of seqd and of the application's database.
+// applicationFile is the file for seqd advance. Its parameters are the addresses of seqd and of the
+// application's database.
 const applicationFile = `seqd: %s
 databases: {shop: %q}
 sequences:

@@ -60,7 +60,8 @@ func (d *disaster) obey() {
 			d.applyRule()
 		case healthySince.IsZero():
 			healthySince = time.Now()
-		case time.Since(healthySince) > settleTime && !d.archive.down: // The nodes report an outage only after five seconds.
+		case time.Since(healthySince) > settleTime && !d.archive.down:
+			// The nodes report an outage only after five seconds.
 			return
 		}
 	}

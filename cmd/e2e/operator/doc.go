@@ -29,13 +29,13 @@
 //
 // In TestOperatorWithArchive, the cluster has an archive in PostgreSQL, and the steps lose or revert its disks while
 // clients keep calling every node. The operator only empties the directories and passes the --archive-restore ID from
-// the server log, with --archive-complete if PostgreSQL has only restarted. PostgreSQL has an asynchronous standby, which the steps promote after a crash, for a switchover or for a
-// drill. The old primary boots again, pg_upgrade runs, and the URL changes. No ID may repeat, no counter may have a gap, and
-// nothing may be suspended. The seed selects the margin, whether the archive is attached later, and whether the server
-// is standalone.
+// the server log, with --archive-complete if PostgreSQL has only restarted. PostgreSQL has an asynchronous standby,
+// which the steps promote after a crash, for a switchover or for a drill. The old primary boots again, pg_upgrade runs,
+// and the URL changes. No ID may repeat, no counter may have a gap, and nothing may be suspended. The seed selects the
+// margin, whether the archive is attached later, and whether the server is standalone.
 //
-// With ENDPOINT, the URL names only HAProxy or PgBouncer, which follows the primary a little late. Further steps then move
-// that address while the old primary still accepts writes, or has become a standby.
+// With ENDPOINT, the URL names only HAProxy or PgBouncer, which follows the primary a little late. Further steps then
+// move that address while the old primary still accepts writes, or has become a standby.
 //
 // No repeat is excused. Instead, the steps avoid the remaining risks in docs/archive.md. They let the cluster repair a
 // reverted archive before it loses its disks. Unless the margin is 0, they also let it write to the archive after its
@@ -44,11 +44,11 @@
 // # Disasters
 //
 // TestDisasters checks the messages that lead out of a disaster. Each of its worlds suffers one: every node keeps
-// running, reboots, lags, is reverted or is lost, and the archive's PostgreSQL restarts, stays down, is reverted or fails
-// over. Sometimes the cluster is detached in haste. The operator then does only what seqd health and the commands
-// print, and what the manual's table of sources says, while most clients ignore the order to stop.
-// Every world must end healthy. An ID may repeat only under an exception of the manual (plan.exception), and never after
-// the operator has begun the restore procedure.
+// running, reboots, lags, is reverted or is lost, and the archive's PostgreSQL restarts, stays down, is reverted or
+// fails over. Sometimes the cluster is detached in haste. The operator then does only what seqd health and the commands
+// print, and what the manual's table of sources says, while most clients ignore the order to stop. Every world must end
+// healthy. An ID may repeat only under an exception of the manual (plan.exception), and never after the operator has
+// begun the restore procedure.
 //
 // # Running the test
 //

@@ -106,8 +106,8 @@ func (w *world) disturb() {
 	w.awaitVoters()
 }
 
-// loseSite loses the cluster and the primary, and checks that the nodes announce a hold. The operator avoids it, because
-// either the standby or the old primary, which is brought back, is known to be complete.
+// loseSite loses the cluster and the primary, and checks that the nodes announce a hold. The operator avoids it,
+// because either the standby or the old primary, which is brought back, is known to be complete.
 func (w *world) loseSite() {
 	w.loseDisks(w.nodes...)
 	w.archive.lossless = w.oneIn(2)

@@ -101,8 +101,8 @@ func (w *world) stepsOf(c copyOptions) (names []string) {
 	return names
 }
 
-// chooseCopyOptions returns a random way to copy that satisfies a condition. A short run compares several, and prefers the
-// one that saves it the most steps.
+// chooseCopyOptions returns a random way to copy that satisfies a condition. A short run compares several, and prefers
+// the one that saves it the most steps.
 func (w *world) chooseCopyOptions(wanted func(copyOptions) bool) (best copyOptions) {
 	candidates := 1
 	most := -1

@@ -51,7 +51,8 @@ func TestCrashesAndRestore(t *testing.T) {
 	var all []int64
 	dump := "CREATE SEQUENCE s MAXVALUE 1000000 CACHE 3; SECURITY LABEL ON SEQUENCE s IS 'values=shuffled'"
 	for range 2 {
-		listen, err := ports.Addr() // The clients keep dialing it while the server is down, so no other test may get it.
+		// The clients keep dialing it while the server is down, so no other test may get it.
+		listen, err := ports.Addr()
 		must.OK(t, err)
 
 		server := seqdserver.ForTest(t, seqdserver.Options{

@@ -1,5 +1,5 @@
-// Package options tests the options of sequences on real seqd processes, with the features that depend on them: shuffled
-// values, seqd.advance, and suspension after a dump.
+// Package options tests the options of sequences on real seqd processes, with the features that depend on them:
+// shuffled values, seqd.advance, and suspension after a dump.
 package options
 
 import (

@@ -49,7 +49,8 @@ func TestDumpOverOtherDefinition(t *testing.T) {
 	for _, c := range []struct{ target, want, exit string }{
 		{create, "none", ""},
 		{create + "; SELECT nextval('s')", "definition_differs", newRange},
-		{"CREATE SEQUENCE s", "definition_differs", "ALTER SEQUENCE s RESTART WITH 3000000"}, // There is no higher range.
+		// There is no higher range.
+		{"CREATE SEQUENCE s", "definition_differs", "ALTER SEQUENCE s RESTART WITH 3000000"},
 		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)",
 			"definition_differs", newRange},
 		{"CREATE SEQUENCE s MINVALUE 3000000 WITH (values = shuffled)", "definition_differs",
@@ -85,7 +86,8 @@ func TestDumpOverSecretInUse(t *testing.T) {
 		db.script(create +
 			" WITH (values = shuffled, secret = '$SECRET')\nSELECT nextval('s'), nextval('s') => 397184439 496608521")
 		db.on(1).script(dumpHeader + dump)
-		db.on(2).script(dumpHeader + "SELECT setval('public.s', 100000000)\nSELECT setval('public.s', 5) => 22003") // Another job.
+		// Another job.
+		db.on(2).script(dumpHeader + "SELECT setval('public.s', 100000000)\nSELECT setval('public.s', 5) => 22003")
 		db.script("SELECT nextval('s') => 867690552")
 	}
 }
@@ -128,7 +130,8 @@ func TestLoadsDuringAnUpgrade(t *testing.T) {
 		SELECT seqd.position_of('public.stopped', nextval('public.stopped')) => 100000005`)
 }
 
-// TestOfflineSequence checks that the values in the nodes' caches do not count as used, and that a suspension stops them.
+// TestOfflineSequence checks that the values in the nodes' caches do not count as used, and that a
+// suspension stops them.
 func TestOfflineSequence(t *testing.T) {
 	const options = " CACHE 100 WITH (values = shuffled, order = node, offline = '2s');"
 	db := newDatabase(t, "CREATE SEQUENCE unused"+options+"CREATE SEQUENCE used"+options)

@@ -89,7 +89,8 @@ var workflows = []struct {
 		w.source.Exec("TRUNCATE acme.t RESTART IDENTITY")
 		return w.psql(w.source, dump)
 	}},
-	{name: "own older data", repeats: "'acme.dual' 'acme.plain' 'acme.t_id_seq'", run: func(w *workflow) *database { // As in PostgreSQL.
+	// As in PostgreSQL.
+	{name: "own older data", repeats: "'acme.dual' 'acme.plain' 'acme.t_id_seq'", run: func(w *workflow) *database {
 		dump := w.dump("-a")
 		w.use(w.source)
 		return w.psql(w.source, dump)

@@ -82,8 +82,8 @@ func randomUpdate(r *rand.Rand, table string, changes ...string) string {
 		table, pick(r, changes...), pick(r, "DESC", "DESC", "ASC"), pick(r, 1, 1, 5, 100))
 }
 
-// TestSafeMeansSuccess is the converse of TestSuccessMeansSafe. Only one side generates IDs at a time, so every run must
-// exit with status 0, whatever else has happened. The updates are never replicated.
+// TestSafeMeansSuccess is the converse of TestSuccessMeansSafe. Only one side generates IDs at a time, so every run
+// must exit with status 0, whatever else has happened. The updates are never replicated.
 func TestSafeMeansSuccess(t *testing.T) {
 	t.Parallel()
 
@@ -182,7 +182,8 @@ func TestOverlapIsFound(t *testing.T) {
 	to.Exec("SELECT setval('then_setval_seq', max(id) + 1, false) FROM then_setval")
 	change(from, "UPDATE few_updates SET amount = 0 WHERE id = 1")
 
-	for _, flag := range []string{"--check", "--margin=0", "--margin=100", "--check"} { // A move must not hide the overlap.
+	// A move must not hide the overlap.
+	for _, flag := range []string{"--check", "--margin=0", "--margin=100", "--check"} {
 		out := tooltest.Sync(from, to, 1, flag)
 		for name := range cases {
 			tooltest.WantLine(t, out, "failed", "public."+name+".id", "both databases have generated the same IDs")

@@ -61,7 +61,8 @@ func (d definition) create(table string) string {
 		table, d.kind, options, origin)
 }
 
-// history returns random statements that use a table. A statement that fails, as at the end of the range, has no effect.
+// history returns random statements that use a table. A statement that fails, as at the end of the range,
+// has no effect.
 func (d definition) history(r *rand.Rand, table string, steps int) (sql string) {
 	for range steps {
 		near := min(max(d.from+d.increment*r.Int64N(1500)+r.Int64N(3), d.lowest), d.highest)
@@ -122,8 +123,8 @@ func randomMigration(r *rand.Rand, table string, from, to *tooltest.Database) mi
 	return m
 }
 
-// check inserts 1,000 rows on the target, or as many as a note in the report allows. Their IDs must be new to both sides,
-// and must keep the source's offset.
+// check inserts 1,000 rows on the target, or as many as a note in the report allows. Their IDs must be new to both
+// sides, and must keep the source's offset.
 func (m migration) check(t *testing.T, from, to *tooltest.Database, report string) {
 	rows := "1000"
 	note := regexp.MustCompile(`note +public\.` + m.table + `_id_seq: .* only (\d+) `).FindStringSubmatch(report)

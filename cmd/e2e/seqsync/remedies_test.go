@@ -225,7 +225,8 @@ func TestRemediesForKeys(t *testing.T) {
 	}
 }
 
-// TestRemediesAfterRestore follows each piece of advice that ends with --except. The shop stores the ID 5000 of each sequence.
+// TestRemediesAfterRestore follows each piece of advice that ends with --except. The shop stores the ID 5000 of
+// each sequence.
 func TestRemediesAfterRestore(t *testing.T) {
 	t.Parallel()
 

@@ -79,8 +79,8 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 	return a
 }
 
-// reaches runs the application with cmd, and returns the database of PostgreSQL that it has reached. It returns "seqd" for
-// the temporary server, and "" if the connection has failed.
+// reaches runs the application with cmd, and returns the database of PostgreSQL that it has reached. It returns "seqd"
+// for the temporary server, and "" if the connection has failed.
 func (a application) reaches(t *testing.T, cmd *exec.Cmd) string {
 	cmd.Dir, cmd.Env = t.TempDir(),
 		append([]string{"PATH=/usr/bin:/bin", "HOME=" + os.Getenv("HOME")}, a.environment...)

@@ -14,7 +14,8 @@ import (
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
-// outcome runs the statements, separated by "; ", in a schema of their own. It returns the first error and the warnings.
+// outcome runs the statements, separated by "; ", in a schema of their own. It returns the first error and
+// the warnings.
 func outcome(t *testing.T, dsn, schema, script string) (failure *pgconn.PgError, warnings []string) {
 	conn := sqltest.Connect(t, dsn, sqltest.OnNotice(func(n *pgconn.Notice) { warnings = append(warnings, n.Code) }))
 	defer conn.Close()
@@ -33,8 +34,8 @@ func outcome(t *testing.T, dsn, schema, script string) (failure *pgconn.PgError,
 	return failure, warnings
 }
 
-// TestRejectsWhatPostgreSQLRejects lets PostgreSQL judge some statements. If it rejects one, an ephemeral server must return
-// the same error, and a durable one must warn. Otherwise both must be silent.
+// TestRejectsWhatPostgreSQLRejects lets PostgreSQL judge some statements. If it rejects one, an ephemeral server must
+// return the same error, and a durable one must warn. Otherwise both must be silent.
 func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	t.Parallel()
 

@@ -14,9 +14,10 @@ const dropIn = "CLUSTER_LISTEN=127.0.0.1:5533 LISTEN=*:5432 PASSWORD=p POSTGRES_
 type testCase struct {
 	env, args string
 	files     map[string]string
-	mount     string // Mount points, separated by spaces. Those that end with "certs" are read-only, and "root" unwritable.
-	want      string // The summary of the plan, or a part of the error.
-	note      string // A part of the notes; empty if there must be none.
+	// Mount points, separated by spaces. Those that end with "certs" are read-only, and "root" unwritable.
+	mount string
+	want  string // The summary of the plan, or a part of the error.
+	note  string // A part of the notes; empty if there must be none.
 }
 
 func (c testCase) translate() (Plan, error) {

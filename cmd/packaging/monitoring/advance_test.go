@@ -12,8 +12,8 @@ import (
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
-// checkFindsStoredIDs runs seqd advance --check with a query that is ahead, and then with one that fails. An HTTP server
-// stands in for node_exporter.
+// checkFindsStoredIDs runs seqd advance --check with a query that is ahead, and then with one that fails. An HTTP
+// server stands in for node_exporter.
 func checkFindsStoredIDs(j *job) {
 	dsn := seqdserver.ForTest(j, seqdserver.Options{}).DSN()
 	dir := j.TempDir()
@@ -24,7 +24,8 @@ func checkFindsStoredIDs(j *job) {
 	check := func(query string) {
 		const text = "seqd: %q\ndatabases: {a: %[1]q}\nsequences: {s: {keys: none, queries: {a: %s}}}"
 		must.OK(j, os.WriteFile(file, fmt.Appendf(nil, text, dsn, query), 0o600))
-		_ = seqdserver.Cmd(j.Context(), "advance", file, "--check", "--prometheus-file", metrics).Run() // The alerts show the result.
+		// The alerts show the result.
+		_ = seqdserver.Cmd(j.Context(), "advance", file, "--check", "--prometheus-file", metrics).Run()
 	}
 
 	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

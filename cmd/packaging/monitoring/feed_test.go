@@ -33,7 +33,8 @@ func feedFindsOverlap(j *job) {
 		return stop
 	}
 
-	j.seen = append(j.seen, "SeqdFeedUnhealthy") // On a busy machine, the first poll can outlast the shortened duration.
+	// On a busy machine, the first poll can outlast the shortened duration.
+	j.seen = append(j.seen, "SeqdFeedUnhealthy")
 	stop := start()
 	j.scrape(address)
 	j.silent()

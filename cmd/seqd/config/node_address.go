@@ -58,6 +58,7 @@ func loopbackMayBeInUse(port string) bool {
 	number, _ := strconv.Atoi(port) // The port comes from the default of --node.
 	list, known := listeners(number)
 	return !known || slices.ContainsFunc(list, func(l listener) bool {
-		return strings.Trim(l.address, "0") == "" || strings.HasSuffix(l.address, "0100007F") // A wildcard, or 127.0.0.1.
+		// A wildcard, or 127.0.0.1.
+		return strings.Trim(l.address, "0") == "" || strings.HasSuffix(l.address, "0100007F")
 	})
 }

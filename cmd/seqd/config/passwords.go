@@ -41,8 +41,8 @@ func HideArchive(args []string) []string {
 	return shown
 }
 
-// splitPassword matches arguments, each followed by a NUL byte, in which the shell has split a password from its keyword
-// or into words.
+// splitPassword matches arguments, each followed by a NUL byte, in which the shell has split a password from its
+// keyword or into words.
 var splitPassword = regexp.MustCompile(`(?i)(^|\x00)(ssl)?password(\x00=|=\x00[^\x00]|=[^\x00\s]*\x00[^\x00=:]+\x00)`)
 
 // rejectMisplacedPasswords rejects a connection string with a password in a setting that takes none. The command would

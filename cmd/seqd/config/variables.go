@@ -204,8 +204,8 @@ func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 	return list
 }
 
-// rejectSharedDryRun stops "seqd restore" if the shared setting asks for a dry run. Release 0.6.0 obeyed that setting, and
-// 0.7.0 ignored it. Either choice would report success for something that the user may not have meant.
+// rejectSharedDryRun stops "seqd restore" if the shared setting asks for a dry run. Release 0.6.0 obeyed that setting,
+// and 0.7.0 ignored it. Either choice would report success for something that the user may not have meant.
 func rejectSharedDryRun(ctx *kong.Context, f *file) error {
 	flags := ctx.Flags()
 	flag := flags[slices.IndexFunc(flags, func(flag *kong.Flag) bool { return flag.Name == "dry-run" })]

@@ -98,7 +98,9 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 			"remove either this setting or the password",
 		})
 	}
-	if password := cli.Serve.Password; strings.TrimSpace(password) != password { // SCRAM ignores most other invisible characters.
+
+	// SCRAM ignores most other invisible characters.
+	if password := cli.Serve.Password; strings.TrimSpace(password) != password {
 		list = append(list, Warning{
 			invisibleValue,
 			"password",

@@ -12,8 +12,8 @@ import (
 	"seqd/server/sql/query"
 )
 
-// shareSessions makes cancel requests, pg_terminate_backend, pg_stat_activity and pg_locks work across nodes. It must be
-// called before the first client connects.
+// shareSessions makes cancel requests, pg_terminate_backend, pg_stat_activity and pg_locks work across nodes. It must
+// be called before the first client connects.
 func shareSessions(m *member, srv *server.Server, local *registry.Registry) {
 	if m.port.Transport == nil {
 		return

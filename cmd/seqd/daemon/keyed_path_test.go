@@ -32,7 +32,8 @@ var keyedStatements = []struct {
 	{sql: "SELECT nextval('s', 'a', $1)", params: "K"},
 	{sql: "SELECT nextval('s', $1, $1)", params: "K"},
 	{sql: "SELECT nextval('s', 'a')"},
-	{sql: "SELECT nextval('s', $1)", params: "KK", types: []uint32{25, 23}}, // The second parameter is an unused integer.
+	// The second parameter is an unused integer.
+	{sql: "SELECT nextval('s', $1)", params: "KK", types: []uint32{25, 23}},
 	{sql: "SELECT nextval('s')"},
 }
 
@@ -159,8 +160,9 @@ func (r keyedStream) pipeline() (b []byte) {
 	return b
 }
 
-// TestKeyedFastPathMatchesSlowPath sends the same pipelines to two servers. A transaction_timeout disables the fast path
-// on the second. The responses must be identical, so the fast path also cannot allocate for a statement that is skipped.
+// TestKeyedFastPathMatchesSlowPath sends the same pipelines to two servers. A transaction_timeout disables the
+// fast path on the second. The responses must be identical, so the fast path also cannot allocate for a statement
+// that is skipped.
 func TestKeyedFastPathMatchesSlowPath(t *testing.T) {
 	fast := connect(t, startPlain(t))
 	slow := connect(t, startPlain(t))

@@ -96,7 +96,8 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 	quiet := s.team("quiet")
 	busy := s.team("busy")
 	answers(t, quiet, []answer{{"CREATE SEQUENCE s WITH (audit = blocks); COMMIT; SELECT nextval('s')", "1"}})
-	const who = "SELECT count(*) FROM seqd.who('%s', 1) WHERE taken IS NOT NULL" // It waits until all records are stored.
+	// It waits until all records are stored.
+	const who = "SELECT count(*) FROM seqd.who('%s', 1) WHERE taken IS NOT NULL"
 	for i := range 50 {
 		name := fmt.Sprint("s", i) // A call of setval is a record, and so is the nextval after it.
 		answers(t, busy, []answer{

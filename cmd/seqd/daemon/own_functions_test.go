@@ -217,7 +217,8 @@ func TestWho(t *testing.T) {
 		{"BEGIN; ALTER SEQUENCE i_id_seq RESTART WITH 21; INSERT INTO i (x) VALUES (1), (2), (3); COMMIT; " +
 			outcomes("i_id_seq", "23"),
 			set + ", given"},
-		{"SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'i_id_seq'", "101"}, // The values 10 to 100 and 11 to 20.
+		// The values 10 to 100 and 11 to 20.
+		{"SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'i_id_seq'", "101"},
 		{"CREATE SEQUENCE laps INCREMENT 5 MINVALUE 1 MAXVALUE 12 CYCLE; SECURITY LABEL FOR seqd ON SEQUENCE laps IS 'audit=blocks'; SELECT 1", "1"},
 		{"SELECT max(nextval('laps')) FROM generate_series(1, 5)", "11"},
 		{outcomes("laps", "6"), "given, given"},

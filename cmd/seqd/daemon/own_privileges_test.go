@@ -80,8 +80,8 @@ var ownPrivileges = []struct{ object, sql, want string }{
 		"denied denied 1 denied 1"},
 }
 
-// TestOwnPrivileges runs every function, view and table of seqd and seqd_keys as each of privilegeRoles. It fails if one of
-// them has no row in ownPrivileges.
+// TestOwnPrivileges runs every function, view and table of seqd and seqd_keys as each of privilegeRoles. It fails if
+// one of them has no row in ownPrivileges.
 func TestOwnPrivileges(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")

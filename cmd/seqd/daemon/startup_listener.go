@@ -36,7 +36,8 @@ type borrowed struct{ net.Listener }
 func (b borrowed) Close() error { return setDeadline(b.Listener, time.Unix(1, 0)) }
 
 func setDeadline(l net.Listener, t time.Time) error {
-	return l.(interface{ SetDeadline(time.Time) error }).SetDeadline(t) // The TCP and Unix listeners of package net have this method.
+	// The TCP and Unix listeners of package net have this method.
+	return l.(interface{ SetDeadline(time.Time) error }).SetDeadline(t)
 }
 
 // open starts accepting clients and rejecting their logins with the given reason. Later calls update the reason.
@@ -51,7 +52,8 @@ func (l *startupListener) open(why string) {
 
 	l.server = server.New(server.Config{Authenticator: l, Wire: l.wire, Logger: l.logger})
 	for _, listener := range l.listeners {
-		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) }) // Serve returns when startupListener.close is called.
+		// Serve returns when startupListener.close is called.
+		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) })
 	}
 }
 

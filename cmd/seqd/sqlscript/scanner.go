@@ -67,8 +67,8 @@ var errNotText = errors.New("the file contains a zero byte; it must be plain SQL
 // errLineEnds is returned if a comment or the rows of a COPY would otherwise include the rest of the script.
 var errLineEnds = errors.New("the line endings of the script are not supported here; convert them to LF or CRLF")
 
-// hiddenLine matches a character that ends a line in some editors but not in SQL, if that line is followed by one that is
-// neither blank nor a comment.
+// hiddenLine matches a character that ends a line in some editors but not in SQL, if that line is followed by one that
+// is neither blank nor a comment.
 var hiddenLine = regexp.MustCompile(`[\v\f\x{85}\x{2028}\x{2029}][ \t]*([^-\s\v\x{85}\x{2028}\x{2029}]|-[^-])`)
 
 // lineLength returns the length of the first line of text. As in PostgreSQL, a line ends at LF or CR.

@@ -17,8 +17,8 @@ import (
 const childVariable = "SEQD_BREAK_INVARIANT"
 
 // Stops checks that f stops the process because rule is broken, and returns the details of the message. It runs the
-// calling test again in a child process, and only the child calls f. A test or subtest can call Stops only once, and not
-// inside a synctest bubble. The test fails if f returns, so f should end with the call that must not answer.
+// calling test again in a child process, and only the child calls f. A test or subtest can call Stops only once, and
+// not inside a synctest bubble. The test fails if f returns, so f should end with the call that must not answer.
 func Stops(t *testing.T, rule invariant.Rule, f func()) (details string) {
 	t.Helper()
 

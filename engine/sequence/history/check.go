@@ -15,8 +15,8 @@ func Check(s Sequence, calls []Call) Violations {
 	return slices.Concat(CheckBounds(s, calls), CheckUnique(s, calls), CheckOrder(s, calls), CheckStale(s, calls))
 }
 
-// CheckBounds checks that the values are between Min and Max, and that each is a whole number of increments after Start.
-// If the sequence resets, only the values of one block need to be whole increments apart.
+// CheckBounds checks that the values are between Min and Max, and that each is a whole number of increments after
+// Start. If the sequence resets, only the values of one block need to be whole increments apart.
 func CheckBounds(s Sequence, calls []Call) (found Violations) {
 	for _, c := range only(calls, Next) {
 		switch {
@@ -182,7 +182,9 @@ func (s Sequence) sweep(earlier, later []*Call, when interval, limit func(*Call)
 		if furthest == nil {
 			continue
 		}
-		if n := s.first(c).compare(limit(furthest)); n < 0 || (n == 0 && c.Op != Read) { // Only a read does not move the position.
+
+		// Only a read does not move the position.
+		if n := s.first(c).compare(limit(furthest)); n < 0 || (n == 0 && c.Op != Read) {
 			report(furthest, c)
 		}
 	}

@@ -240,7 +240,8 @@ func randomHistory(rng *rand.Rand) (s Sequence, calls []Call) {
 	return s, calls
 }
 
-// reference counts the offending calls of each kind by comparing all pairs. The values must be multiples of the increment.
+// reference counts the offending calls of each kind by comparing all pairs. The values must be multiples of
+// the increment.
 func reference(s Sequence, calls []Call) map[Kind]int {
 	state := func(c Call, v int64) int64 { // A number that grows with every change of the sequence.
 		if c.Uncalled {

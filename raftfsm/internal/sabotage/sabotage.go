@@ -19,7 +19,8 @@ const (
 	Change Kind = "change" // It receives an entry that reserves a thousand more values.
 )
 
-// Saboteur mistreats one entry of one node. It does so again whenever the node replays that entry, until it is disarmed.
+// Saboteur mistreats one entry of one node. It does so again whenever the node replays that entry, until it
+// is disarmed.
 type Saboteur struct {
 	mu    sync.Mutex
 	kind  Kind

@@ -1,5 +1,5 @@
-// Package backups sends a node's backups to their clients in chunks, one per request, and remembers when the last one was
-// completed.
+// Package backups sends a node's backups to their clients in chunks, one per request, and remembers when the last one
+// was completed.
 package backups
 
 import (
@@ -57,8 +57,8 @@ func New(c Config) *Table {
 	return t
 }
 
-// Begin starts a backup, and returns the token for its first part. The function write runs only as far as the client has
-// read, and its writes fail once the backup is aborted.
+// Begin starts a backup, and returns the token for its first part. The function write runs only as far as the client
+// has read, and its writes fail once the backup is aborted.
 func (t *Table) Begin(write func(io.Writer) error) (token uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

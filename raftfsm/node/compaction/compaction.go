@@ -124,8 +124,8 @@ const (
 	replayShare = 4       // A snapshot is due when the changes reach 1/replayShare of the stored keys and requests.
 )
 
-// Applied counts the changes to keys in a command that the node has applied. After every replayStep changes, and after a
-// deletion of keys, it prompts Run to check whether a snapshot is due. It does not block.
+// Applied counts the changes to keys in a command that the node has applied. After every replayStep changes, and after
+// a deletion of keys, it prompts Run to check whether a snapshot is due. It does not block.
 func (c *Compactor) Applied(command engine.Command) {
 	var n int64
 	switch command := command.(type) {

@@ -1,10 +1,10 @@
 // Package disks tracks how fast the disks of a cluster are, and derives the timeouts that depend on them.
 //
 // Nodes time their syncs, and exchange the results in probes and status requests. Commit latency would not show whose
-// disk is slow. A leader with a slow disk gives way if the other voters have a quorum of much faster disks. Otherwise an
-// election would not help, and would itself take a dozen syncs. The leader then stays, and the timeouts that wait for a
-// disk grow with the measured times. The leases never do. If a write takes one second, a call can then take 15 seconds,
-// and a failover 30.
+// disk is slow. A leader with a slow disk gives way if the other voters have a quorum of much faster disks. Otherwise
+// an election would not help, and would itself take a dozen syncs. The leader then stays, and the timeouts that wait
+// for a disk grow with the measured times. The leases never do. If a write takes one second, a call can then take 15
+// seconds, and a failover 30.
 package disks
 
 import (
@@ -109,8 +109,8 @@ func (t *Tracker) IsSlow(id string) bool {
 func finished(t peer.SyncTimes) time.Duration { return t.Longest }
 func worst(t peer.SyncTimes) time.Duration    { return max(t.Longest, t.Blocked) }
 
-// othersSync returns the time within which enough other voters complete a sync to form a quorum, and false if too few are
-// up. A follower that reports nothing, as older releases do, counts as fast.
+// othersSync returns the time within which enough other voters complete a sync to form a quorum, and false if too few
+// are up. A follower that reports nothing, as older releases do, counts as fast.
 func (t *Tracker) othersSync(withThisNode bool, estimate func(peer.SyncTimes) time.Duration) (time.Duration, bool) {
 	others := t.config.OtherVoters()
 	needed := peer.Quorum(len(others) + 1)
@@ -209,8 +209,8 @@ func (t *Tracker) Compare(leader peer.SyncTimes) {
 // time, so a lightly used node would otherwise log both changes again and again.
 const slowLogPause = time.Minute
 
-// Update computes Delay, and logs a change of this node's disk. A node that does not lead adopts the leader's delay. Only
-// one goroutine may call Update.
+// Update computes Delay, and logs a change of this node's disk. A node that does not lead adopts the leader's delay.
+// Only one goroutine may call Update.
 func (t *Tracker) Update(leads bool, leadersDelay time.Duration) {
 	delay := leadersDelay
 	if leads {

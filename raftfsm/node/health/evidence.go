@@ -16,9 +16,9 @@ const (
 
 // Evidence is what a node remembers from one Sample to the next. It is not safe for concurrent use.
 //
-// It keeps the time of the latest evidence that the node can serve. A leader's evidence is a response from a quorum while
-// it is serving. A follower needs both a heartbeat and the leader's answer to a probe. The node is unavailable once the
-// evidence is too old, so the delay counts from the fault, however late Raft notices it.
+// It keeps the time of the latest evidence that the node can serve. A leader's evidence is a response from a quorum
+// while it is serving. A follower needs both a heartbeat and the leader's answer to a probe. The node is unavailable
+// once the evidence is too old, so the delay counts from the fault, however late Raft notices it.
 type Evidence struct {
 	election time.Duration
 	able     time.Time // Time of the latest evidence that the node can serve.
@@ -56,8 +56,8 @@ func (e *Evidence) Deposed(now time.Time, term uint64) {
 	}
 }
 
-// Disk returns Disk.Blocked and Disk.Hung, given how long a write has been blocked. The limits are raised to usual, which
-// is how long a write may take on a disk that is merely slow.
+// Disk returns Disk.Blocked and Disk.Hung, given how long a write has been blocked. The limits are raised to usual,
+// which is how long a write may take on a disk that is merely slow.
 func (e *Evidence) Disk(now time.Time, blocked, usual time.Duration) (tooLong time.Duration, hung bool) {
 	if blocked >= e.election {
 		e.slow = now
@@ -78,7 +78,8 @@ type Progress struct {
 	Term, Commit uint64
 	// Waiting is true if entries wait for their commit, and no large request is still being sent.
 	Waiting bool
-	// Heard is the latest time at which a quorum is known to have followed the leader. It is zero unless that is serving.
+	// Heard is the latest time at which a quorum is known to have followed the leader. It is zero unless
+	// that is serving.
 	Heard     time.Time
 	DiskDelay time.Duration // The time that slow disks add to each commit.
 }
@@ -99,8 +100,8 @@ func (e *Evidence) Leader(now time.Time, p Progress) (uncommitted, lapse time.Du
 	return 0, e.note(now, p.Heard)
 }
 
-// Follower returns Sample.Lapse for any other node. The arguments are the last times at which a leader has answered that it
-// can serve, and at which a heartbeat has arrived. Call Disk first.
+// Follower returns Sample.Lapse for any other node. The arguments are the last times at which a leader has answered
+// that it can serve, and at which a heartbeat has arrived. Call Disk first.
 func (e *Evidence) Follower(now, answered, heartbeat time.Time) (lapse time.Duration) {
 	e.moved = now
 

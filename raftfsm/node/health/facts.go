@@ -15,8 +15,8 @@ type Facts struct {
 	Refusal     string // Why the node does not start Raft.
 	Started     bool   // Raft has started.
 
-	// Sample is the result of the latest periodic check. It is nil until the node has first served, heard from a leader,
-	// or had a fault.
+	// Sample is the result of the latest periodic check. It is nil until the node has first served, heard from a
+	// leader, or had a fault.
 	Sample *Sample
 	// Contacted is true if the node has served or heard from a leader. It matters only if Sample is nil.
 	Contacted bool
@@ -108,7 +108,8 @@ func (s *Sample) hasReplicationFault() bool {
 	return s.Lapse > 0 || s.Follower.Behind
 }
 
-// hasClusterFault reports whether the node has a fault that concerns neither its disk nor a difference between replicas.
+// hasClusterFault reports whether the node has a fault that concerns neither its disk nor a difference
+// between replicas.
 func (s *Sample) hasClusterFault() bool {
 	return s.Archive.Fenced != "" || s.hasWrongArchive() || s.hasReplicationFault()
 }

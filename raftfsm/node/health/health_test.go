@@ -108,8 +108,8 @@ const (
 	cannotReach = "this node receives heartbeats from the leader B but cannot reach its cluster port"
 )
 
-// released lists the verdicts of release 0.7.0, in their order of precedence. Most rows include the fault of a later row,
-// which must not show.
+// released lists the verdicts of release 0.7.0, in their order of precedence. Most rows include the fault of a later
+// row, which must not show.
 var released = []struct {
 	changes []change
 	reason  peer.Reason

@@ -2,9 +2,9 @@ package raftlog
 
 import "github.com/hashicorp/raft"
 
-// hashicorp/raft sends a snapshot only if the log lacks an entry that the follower needs. After a bulk load, the log can
-// still begin at entry 1, so a new node would replay the whole history. That costs about ten times as much as loading
-// the snapshot. A leader therefore hides entry 1 from the library, as if compaction had removed it.
+// hashicorp/raft sends a snapshot only if the log lacks an entry that the follower needs. After a bulk load, the log
+// can still begin at entry 1, so a new node would replay the whole history. That costs about ten times as much as
+// loading the snapshot. A leader therefore hides entry 1 from the library, as if compaction had removed it.
 //
 // A shorter log would have the same effect, but a follower needs all entries that are written while it installs a
 // snapshot or restarts, and those times grow with the state. The archive and the repair of a damaged snapshot read old

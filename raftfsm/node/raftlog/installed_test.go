@@ -13,8 +13,8 @@ import (
 	"seqd/raftfsm/node/transport"
 )
 
-// After a snapshot of entry 100 in term 5 is installed, the log is deleted unless it continues from that entry. In either
-// case, it takes no entry that the snapshot covers.
+// After a snapshot of entry 100 in term 5 is installed, the log is deleted unless it continues from that entry. In
+// either case, it takes no entry that the snapshot covers.
 func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 	for name, x := range map[string]struct {
 		log       []*raft.Log
@@ -44,8 +44,8 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// TestUncommittedLog covers a partitioned leader that has appended uncommitted entries in term 4. It receives one or two
-// snapshots of term 5, and must then follow the new leader.
+// TestUncommittedLog covers a partitioned leader that has appended uncommitted entries in term 4. It receives one or
+// two snapshots of term 5, and must then follow the new leader.
 func TestUncommittedLog(t *testing.T) {
 	for _, last := range []uint64{89, 90, 99, 100, 101, 120} {
 		for _, ends := range [][]uint64{{100}, {90, 100}} {

@@ -6,8 +6,9 @@
 //   - receipts.go records when each entry arrived, for the leader lease.
 //   - bounds.go limits the size of the log in bytes, and caches the newest entries.
 //
-// Every request from a leader passes through [Log.Admit], which adapts it to these layers. It also rejects a leader that
-// lacks committed entries (committed.go). [Log.GetLog] makes a leader send its snapshot to a new node (history.go).
+// Every request from a leader passes through [Log.Admit], which adapts it to these layers. It also rejects a leader
+// that lacks committed entries (committed.go). [Log.GetLog] makes a leader send its snapshot to a new node
+// (history.go).
 package raftlog
 
 import (

@@ -52,7 +52,8 @@ func newAsyncSyncer(file *os.File) *asyncSyncer {
 	a.list[0] = &a.request
 
 	_, _, errno := unix.Syscall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&a.context)), 0)
-	if errno != 0 || a.eventfd.SetDeadline(time.Time{}) != nil { // Only a file in the network poller accepts a deadline.
+	// Only a file in the network poller accepts a deadline.
+	if errno != 0 || a.eventfd.SetDeadline(time.Time{}) != nil {
 		a.close()
 		return nil
 	}

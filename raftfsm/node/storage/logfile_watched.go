@@ -44,8 +44,8 @@ func (d *Dir) watchLog() error {
 // errOverwritten means that another program has written to an open file.
 var errOverwritten = errors.New("has been overwritten")
 
-// check returns an error if the file lacks a transaction. It reads the file and not bolt's mapping of it, which would crash
-// the process if the file had been truncated.
+// check returns an error if the file lacks a transaction. It reads the file and not bolt's mapping of it, which would
+// crash the process if the file had been truncated.
 func (l *openLog) check() error {
 	committed := l.transaction.Load()
 
@@ -81,8 +81,9 @@ func (g guardedLog) Set(key, value []byte) error {
 	return g.commit(func() error { return g.Log.Set(key, value) })
 }
 
-// commit runs one transaction. A write to a file that has been overwritten can fail before the node has reported the risk.
-// The node then exits, and its supervisor would start it on the earlier copy, so commit leaves a note that prevents that.
+// commit runs one transaction. A write to a file that has been overwritten can fail before the node has reported the
+// risk. The node then exits, and its supervisor would start it on the earlier copy, so commit leaves a note that
+// prevents that.
 func (g guardedLog) commit(write func() error) error {
 	err := func() (err error) {
 		defer recoverAsError(&err)()

@@ -11,16 +11,16 @@ import (
 )
 
 // A running node keeps its log open and its state in memory, so it keeps working after its files have been deleted or
-// replaced. This file finds that out before a restart does. It compares files by their inodes, so another path to the same
-// file, such as a bind mount, makes no difference. It asks the open files each time, because a device's number can
+// replaced. This file finds that out before a restart does. It compares files by their inodes, so another path to the
+// same file, such as a bind mount, makes no difference. It asks the open files each time, because a device's number can
 // change while a process runs.
 
 // ErrInconclusive means that CheckRestart lacked the resources for its work.
 var ErrInconclusive = errors.New("the data directory could not be checked")
 
-// CheckRestart returns an error if the node could not restart with its data, or if its snapshots keep failing. It writes
-// nothing, and delays no write. Unless a snapshot is missing, it reads only metadata and a few headers. It must not be
-// called concurrently.
+// CheckRestart returns an error if the node could not restart with its data, or if its snapshots keep failing. It
+// writes nothing, and delays no write. Unless a snapshot is missing, it reads only metadata and a few headers. It must
+// not be called concurrently.
 //
 // A change that is in progress, such as a new snapshot, can cause a single false result.
 func (s *Store) CheckRestart() error {
@@ -41,8 +41,8 @@ func (s *Store) CheckRestart() error {
 	return s.watched.failure()
 }
 
-// checkIdentity returns an error unless the identity file names this node. It compares the contents, because the file may
-// be written again with the same ones.
+// checkIdentity returns an error unless the identity file names this node. It compares the contents, because the file
+// may be written again with the same ones.
 func (d *Dir) checkIdentity() error {
 	if _, err := os.Stat(d.path); err != nil {
 		return lostFile("the data directory "+d.path, err)
@@ -69,8 +69,8 @@ func (d *Dir) checkIdentity() error {
 // errReplaced means that a path leads to another file than the one that the store has open.
 var errReplaced = errors.New("has been replaced")
 
-// holdsLog returns an error unless the path of the directory still leads to the log file that the store has open. Only then
-// may a snapshot be written, because Raft then deletes entries from that file.
+// holdsLog returns an error unless the path of the directory still leads to the log file that the store has open. Only
+// then may a snapshot be written, because Raft then deletes entries from that file.
 func (d *Dir) holdsLog() error {
 	if d.log == nil {
 		return nil // No node runs in the directory.

@@ -19,12 +19,13 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// tampered is a running store whose files a test changes. Its log begins at entry 151, and its snapshot ends at entry 300.
+// tampered is a running store whose files a test changes. Its log begins at entry 151, and its snapshot ends
+// at entry 300.
 type tampered struct {
 	*running
 	t *testing.T
-	// These are copies of the directory. The first is older than the log file's last transaction, and the second lacks only
-	// entries of the tail file.
+	// These are copies of the directory. The first is older than the log file's last transaction, and the second lacks
+	// only entries of the tail file.
 	old, recent string
 	other       string // The directory of another cluster.
 }
@@ -197,7 +198,9 @@ func TestNodeDoesNotStartAfterItsLogWasOverwritten(t *testing.T) {
 		if index == 550 {
 			(&tampered{running: &running{dir: dir}, t: t}).overwrite(logFile, old)
 		}
-		_ = log.Entries.StoreLog(&raft.Log{Index: index, Term: 2, Type: raft.LogNoop, Data: make([]byte, 4096)}) // Fatal gets the error.
+
+		// Fatal gets the error.
+		_ = log.Entries.StoreLog(&raft.Log{Index: index, Term: 2, Type: raft.LogNoop, Data: make([]byte, 4096)})
 	}
 
 	_ = s.Close() // The log has failed.

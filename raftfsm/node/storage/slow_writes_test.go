@@ -55,8 +55,8 @@ func TestSlowWritesMakeTheDiskSlow(t *testing.T) {
 	})
 }
 
-// TestFillingTheTailIsNotSlow simulates a disk with low latency that writes 1 MiB per second. Creating the tail file, and
-// erasing it after a restart, must not count as slow syncs.
+// TestFillingTheTailIsNotSlow simulates a disk with low latency that writes 1 MiB per second. Creating the tail file,
+// and erasing it after a restart, must not count as slow syncs.
 func TestFillingTheTailIsNotSlow(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	delayWrites(t, func(size int) time.Duration { return time.Duration(size) * time.Second >> 20 })

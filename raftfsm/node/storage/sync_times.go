@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The duration of a sync always includes the writes that it makes durable. A file system that writes through, such as one
-// mounted with -o sync, waits for the device in the write, and then has nothing left to sync.
+// The duration of a sync always includes the writes that it makes durable. A file system that writes through, such as
+// one mounted with -o sync, waits for the device in the write, and then has nothing left to sync.
 
 const (
 	// SlowSync is the duration from which a sync counts as slow. A renewal of the leader lease may wait for one other
@@ -59,8 +59,8 @@ func (m *syncMeter) time(syncs int, f func() error) (err error) {
 	return err
 }
 
-// timeLarge is like time for an operation that does the work of the given number of syncs, but mostly by writing data. It
-// records only a slow one, because a fast one shows the disk's bandwidth, and its latency may still be high.
+// timeLarge is like time for an operation that does the work of the given number of syncs, but mostly by writing data.
+// It records only a slow one, because a fast one shows the disk's bandwidth, and its latency may still be high.
 func (m *syncMeter) timeLarge(syncs int, f func() error) error {
 	began := time.Now()
 	err := f()

@@ -147,8 +147,8 @@ func (t *tailedLog) StoreLogs(logs []*raft.Log) error {
 	return t.Log.StoreLogs(logs)
 }
 
-// startIfDue creates the tail file and raises the directory's version if the cluster's format allows it. If the disk has
-// no room for that, or the directory is lost, appends continue as before.
+// startIfDue creates the tail file and raises the directory's version if the cluster's format allows it. If the disk
+// has no room for that, or the directory is lost, appends continue as before.
 func (t *tailedLog) startIfDue() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

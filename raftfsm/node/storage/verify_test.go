@@ -13,8 +13,8 @@ import (
 	"seqd/raftfsm/node/internal/rafttest"
 )
 
-// TestDamagedKeyedEntry damages the part of an entry that the startup check does not decode. The record's checksum finds
-// damage on this node's disk, and the entry's own checksum finds damage from before it was stored.
+// TestDamagedKeyedEntry damages the part of an entry that the startup check does not decode. The record's checksum
+// finds damage on this node's disk, and the entry's own checksum finds damage from before it was stored.
 func TestDamagedKeyedEntry(t *testing.T) {
 	t.Parallel()
 

@@ -33,8 +33,8 @@ func (c *crashing) SetUint64(key []byte, v uint64) error {
 	return c.StableStore.SetUint64(key, v)
 }
 
-// askVote starts raft as node A on the given stores, and reports whether it grants its vote to a candidate, which has the
-// given ID and address.
+// askVote starts raft as node A on the given stores, and reports whether it grants its vote to a candidate, which has
+// the given ID and address.
 func askVote(
 	t *testing.T,
 	logs *raft.InmemStore,

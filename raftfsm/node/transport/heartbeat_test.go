@@ -151,7 +151,8 @@ func (c *trio) diverges() bool {
 	time.Sleep(150 * time.Millisecond) // Let heartbeats reach A.
 	c.rafts["A"].Apply([]byte("of the old leader"), time.Second)
 	time.Sleep(100 * time.Millisecond)
-	_ = c.rafts[next].Apply([]byte("of the new leader"), time.Second).Error() // This may fail; only the applied entries matter.
+	// This may fail; only the applied entries matter.
+	_ = c.rafts[next].Apply([]byte("of the new leader"), time.Second).Error()
 	c.cuts.Clear()
 	end := func() []string { return c.machines[c.leader("B", "C")].Entries() }
 

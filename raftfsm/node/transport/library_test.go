@@ -61,8 +61,8 @@ func soleVoter(t *testing.T, w *Transport) *raft.Raft {
 	return r
 }
 
-// TestRequestsAreCutToSize also checks that the caller's request is cut, because the library reads from it which entries
-// the follower has stored.
+// TestRequestsAreCutToSize also checks that the caller's request is cut, because the library reads from it which
+// entries the follower has stored.
 func TestRequestsAreCutToSize(t *testing.T) {
 	for size, want := range map[int]int{1: 4, maxMessageBytes / 2: 2, 2 * maxMessageBytes: 1} {
 		sent := 0

@@ -1,7 +1,7 @@
 // Package bulk executes the statements that move whole sets of rows into and out of tables: COPY and CREATE TABLE AS.
 //
-// It makes PostgreSQL's checks in PostgreSQL's order, and reduces each statement to a query that supplies rows, or to an
-// INSERT that runs once for each row. The session plans and runs those. Package copyio exchanges the rows with the
+// It makes PostgreSQL's checks in PostgreSQL's order, and reduces each statement to a query that supplies rows, or to
+// an INSERT that runs once for each row. The session plans and runs those. Package copyio exchanges the rows with the
 // client, and package dump decides whether a restore can skip a COPY that fails.
 package bulk
 

@@ -188,8 +188,8 @@ func (l *loader) insertRows() error {
 	}
 }
 
-// readLostKeys reads the current and the remaining rows of a failed COPY of keys, to find the sequences that they belong
-// to. It expects the columns in the order of a dump: the sequence, the key, and last the value.
+// readLostKeys reads the current and the remaining rows of a failed COPY of keys, to find the sequences that they
+// belong to. It expects the columns in the order of a dump: the sequence, the key, and last the value.
 func (l *loader) readLostKeys() {
 	last := len(l.columns) - 1
 	for more := last >= 2 && l.columns[0] == "sequence" && l.columns[1] == "key"; more &&

@@ -7,8 +7,8 @@ import (
 	"seqd/server/sql/query"
 )
 
-// CreateTableAs creates the table of CREATE TABLE AS or SELECT INTO, and inserts the rows, which have the given columns.
-// It returns a nil table if the statement stores no rows, because of WITH NO DATA or IF NOT EXISTS.
+// CreateTableAs creates the table of CREATE TABLE AS or SELECT INTO, and inserts the rows, which have the given
+// columns. It returns a nil table if the statement stores no rows, because of WITH NO DATA or IF NOT EXISTS.
 func CreateTableAs(
 	s Session, c *parser.CreateTableAsStmt, columns []query.Column, rows query.Rows,
 ) (*engine.Table, int, error) {

@@ -202,8 +202,8 @@ func (c *Claim) AdmitDatabase(create *engine.CreateDatabase) error {
 	})
 }
 
-// admitObjects claims growth bytes. The argument before is the size of the catalog that the session sees. If the limit is
-// exceeded, the function reserve returns by how many bytes that is allowed, and the error for a larger excess.
+// admitObjects claims growth bytes. The argument before is the size of the catalog that the session sees. If the limit
+// is exceeded, the function reserve returns by how many bytes that is allowed, and the error for a larger excess.
 func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, *sqlstate.Error)) error {
 	if growth <= 0 {
 		return nil

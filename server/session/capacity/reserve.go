@@ -55,8 +55,8 @@ func (l *limit[State]) describe(c *engine.Catalog, role engine.OID, total, growt
 // objectReserve returns the part of the reserve that a change of the catalog may use, and describes the role that
 // determines it. The role creator also adds the given number of bytes. It visits the whole catalog.
 //
-// This limit does not reject seqd.lease, so worker ID leases must not block definitions. The result leases is their size,
-// by which a change that adds no lease may also exceed the limit.
+// This limit does not reject seqd.lease, so worker ID leases must not block definitions. The result leases is their
+// size, by which a change that adds no lease may also exceed the limit.
 func (c *Claim) objectReserve(
 	old, next *engine.Catalog, creator engine.OID, added int64,
 ) (room, leases int64, why string) {

@@ -2,8 +2,8 @@
 // It knows nothing about tables. Package copyformat encodes the data in the messages, and package bulk executes the
 // statement.
 //
-// For COPY FROM, call Client.StartIn, and then read the rows with a Reader or drop them with Client.Discard. For COPY TO,
-// call Client.SendRows.
+// For COPY FROM, call Client.StartIn, and then read the rows with a Reader or drop them with Client.Discard. For COPY
+// TO, call Client.SendRows.
 package copyio
 
 import (

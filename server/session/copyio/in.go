@@ -47,7 +47,8 @@ func (r *Reader) Where() string { return r.Context(r.table) }
 // Receive implements copyformat.Source.
 func (r *Reader) Receive() (data []byte, err error) {
 	if !r.client.Conn.InputWaiting() {
-		r.client.Statement.TimeSlice().Leave() // A client that stalls must not block the long-running statements of other sessions.
+		// A client that stalls must not block the long-running statements of other sessions.
+		r.client.Statement.TimeSlice().Leave()
 	}
 
 	data, r.received, err = r.client.receive(r.Where)

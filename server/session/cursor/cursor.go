@@ -316,7 +316,8 @@ func (c *Cursor) read() ([]pgtypes.Value, error) {
 
 	row = slices.Clone(row)
 	if row == nil {
-		row = []pgtypes.Value{} // Use an empty slice for a row without columns, because nil signals the end of the rows.
+		// Use an empty slice for a row without columns, because nil signals the end of the rows.
+		row = []pgtypes.Value{}
 	}
 
 	if c.scroll {

@@ -39,8 +39,8 @@ func appendInt8(b []byte, v int64, isBinary bool) []byte {
 	return b
 }
 
-// AppendInt8Rows appends one DataRow for each value in the block. It is up to twice as fast as Int8.AppendJoined with an
-// empty separator.
+// AppendInt8Rows appends one DataRow for each value in the block. It is up to twice as fast as Int8.AppendJoined with
+// an empty separator.
 func AppendInt8Rows(b []byte, values sequence.Block, isBinary bool) []byte {
 	if isBinary {
 		return appendBinaryRows(b, values)

@@ -33,8 +33,8 @@ func (r *Restore) CanSkipRows(stmt parser.Statement, err error, analyzed bool) b
 // RowsSkipped warns that the rows of a statement were skipped because of err, which CanSkipRows has accepted.
 func (r *Restore) RowsSkipped(err error) { r.warnOmitted(ddl.OmitRows, err) }
 
-// OmitsTrigger reports whether the restore has caused the error of a trigger, and warns if so. The caller must then undo
-// the trigger's changes.
+// OmitsTrigger reports whether the restore has caused the error of a trigger, and warns if so. The caller must then
+// undo the trigger's changes.
 func (r *Restore) OmitsTrigger(err error) bool {
 	if r == nil || err == nil || r.s.Database() == nil {
 		return false

@@ -111,8 +111,8 @@ func (id *Identity) DisplayName(r engine.Relation) string {
 	return parser.QuoteIdent(n.Name) + "." + parser.QuoteIdent(name)
 }
 
-// RequireRelationByParts looks up a relation of any kind, given the parts of its qualified name. It returns an error if the
-// relation does not exist.
+// RequireRelationByParts looks up a relation of any kind, given the parts of its qualified name. It returns an error if
+// the relation does not exist.
 func (id *Identity) RequireRelationByParts(names []string) (engine.Relation, error) {
 	name, err := parser.MakeRangeVar(names)
 	if err != nil {

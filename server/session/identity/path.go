@@ -47,7 +47,8 @@ func (id *Identity) resolvedPath() *searchPath {
 			name = role.Name
 		}
 		if name == namespace.TempSchema && i == 0 && len(p.effective) == 0 {
-			p.temporary = true // The temporary schema need not exist yet; it is created with the first temporary object.
+			// The temporary schema need not exist yet; it is created with the first temporary object.
+			p.temporary = true
 		}
 		if schema, ok := id.FindSchema(name); ok && id.mayUse(schema) && !slices.Contains(p.effective, schema.OID) {
 			p.effective = append(p.effective, schema.OID)

@@ -41,7 +41,8 @@ type Context struct {
 	draining        bool            // The session must close once it has answered its buffered input.
 	raised          atomic.Bool     // Whether cause or draining is set; can be read without holding mu.
 	wake            func()          // Resumes the running statement if it is parked; otherwise nil.
-	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when the statement must stop.
+	// Channel returned by Done, created on demand. It is closed when the statement must stop.
+	done chan struct{}
 }
 
 // Begin resets the context for a new statement. As in PostgreSQL, a cancel request that arrived too late for the

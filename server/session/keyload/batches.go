@@ -19,8 +19,8 @@ import (
 // Invariant: from the first batch until the COPY commits, every sequence that has received rows or has no keys is
 // suspended. A failed load therefore leaves these sequences suspended even if the node crashes.
 //
-// Invariant: a COPY resumes nothing if another load has failed since its first batch, because that load relies on the same
-// suspension. A failed load and a COPY that resumes both call Tx.TouchKeys, so neither can overlook the other.
+// Invariant: a COPY resumes nothing if another load has failed since its first batch, because that load relies on the
+// same suspension. A failed load and a COPY that resumes both call Tx.TouchKeys, so neither can overlook the other.
 
 // batchBytes is the size at which a batch is committed. A batch fits in one Raft log entry, so other calls wait for
 // at most one batch.

@@ -1,8 +1,8 @@
 // Package locks tracks the locks of one session: advisory locks, and the locks of its transaction on sequences, tables,
 // rows, unique keys and names.
 //
-// The leader grants every lock and detects deadlocks. This package keeps what the leader does not know: how often and in
-// which scope a lock was acquired, and in which order, so that a rollback to a savepoint releases the right ones. It
+// The leader grants every lock and detects deadlocks. This package keeps what the leader does not know: how often and
+// in which scope a lock was acquired, and in which order, so that a rollback to a savepoint releases the right ones. It
 // sends no request for a lock that the session already holds, and replaces many row locks by one table lock. It also
 // reports the session's locks to other goroutines, for pg_locks.
 package locks

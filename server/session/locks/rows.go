@@ -114,8 +114,8 @@ func (s *Set) Take(tag engine.LockTag, modes engine.LockModes, try bool) (got bo
 	return true, s.owner.TableLocked(!l.coarse)
 }
 
-// UnlockTo releases the locks that were acquired since RowCount returned the given count. Unlike ReleaseRows, it does not
-// call the Backend if there are none.
+// UnlockTo releases the locks that were acquired since RowCount returned the given count. Unlike ReleaseRows, it does
+// not call the Backend if there are none.
 func (s *Set) UnlockTo(count int) {
 	if count < s.RowCount() {
 		s.ReleaseRows(count)

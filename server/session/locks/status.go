@@ -151,8 +151,8 @@ func (s *Set) showWait(l query.Lock, tag engine.LockTag, modes engine.LockModes)
 	return w.done
 }
 
-// shownWait is the record of one showWait call. Every row lock needs one, and so does every nextval on a follower, so they
-// are reused.
+// shownWait is the record of one showWait call. Every row lock needs one, and so does every nextval on a follower, so
+// they are reused.
 type shownWait struct {
 	Request
 	of   *Set

@@ -23,7 +23,8 @@ import (
 
 // Queue holds the notifications that this node's sessions have not read yet.
 type Queue struct {
-	node uint64 // The upper 32 bits hold a random ID for this node. The Sender method puts a process ID in the lower 32 bits.
+	// The upper 32 bits hold a random ID for this node. The Sender method puts a process ID in the lower 32 bits.
+	node uint64
 
 	// This mutex guards the next five fields. Add runs while the Raft log is being applied, and must not be
 	// delayed. It therefore takes only this mutex, which is never held for long. Lock order: Queue.mu before
@@ -40,9 +41,10 @@ type Queue struct {
 	unarchived    chan struct{} // Wakes the goroutine awaitArchive.
 
 	mu       sync.Mutex
-	reached  *entry                             // Last entry that has been announced to the listeners.
-	position atomic.Uint64                      // Queue offset of the end of that entry.
-	oldest   uint64                             // Every listener has read all of its notifications up to this queue offset.
+	reached  *entry        // Last entry that has been announced to the listeners.
+	position atomic.Uint64 // Queue offset of the end of that entry.
+	// Every listener has read all of its notifications up to this queue offset.
+	oldest   uint64
 	all      map[*Listener]struct{}             // Listeners with at least one channel.
 	channels map[channel]map[*Listener]struct{} // The same listeners, by channel.
 	stop     context.CancelFunc                 // Stops the background goroutines; nil if they are not running.
@@ -65,8 +67,9 @@ type entry struct {
 	database engine.OID
 	sender   uint64
 	list     []engine.Notification
-	end      uint64 // Queue offset at which this entry ends: the total size in bytes of this entry and all earlier ones.
-	next     *entry // Guarded by Queue.adding.
+	// Queue offset at which this entry ends: the total size in bytes of this entry and all earlier ones.
+	end  uint64
+	next *entry // Guarded by Queue.adding.
 }
 
 const (
@@ -151,8 +154,8 @@ func (q *Queue) release(archived uint64) (next uint64) {
 	return 0
 }
 
-// Acknowledged is called when a sender's commit has succeeded, which proves that it is archived. The sender thus receives
-// its own notifications before ReadyForQuery, as in PostgreSQL.
+// Acknowledged is called when a sender's commit has succeeded, which proves that it is archived. The sender thus
+// receives its own notifications before ReadyForQuery, as in PostgreSQL.
 func (q *Queue) Acknowledged(sender uint64) {
 	q.adding.Lock()
 	defer q.adding.Unlock()

@@ -5,8 +5,8 @@
 // setting a sequence from that key would produce duplicates.
 //
 // Such a table is marked as incomplete until it is truncated, or until its owner clears the mark. A statement that
-// reads an incomplete table cannot call setval, and a table that it fills is incomplete too. The tables of seqd_keys are
-// never marked. The keys of the sequences are suspended instead, except keys in use that no row was ahead of.
+// reads an incomplete table cannot call setval, and a table that it fills is incomplete too. The tables of seqd_keys
+// are never marked. The keys of the sequences are suspended instead, except keys in use that no row was ahead of.
 //
 // A session reports the outcome of its statements to a Tracker. The marks must survive the rollback that usually
 // follows, so the Tracker keeps them in Notes, and Notes.Store commits them after the transaction has ended.
@@ -55,8 +55,9 @@ type notes struct {
 	pending  map[engine.OID]string // The tables that lack rows, with the reasons.
 	keys     map[engine.OID]bool   // The sequences that may lack keys; true if Session.KeysAhead is.
 	rejected []engine.OID          // The arguments of LabelRejected.
-	loaded   []engine.OID          // Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
-	since    int                   // The savepoint that was last created or rolled back to.
+	// Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
+	loaded []engine.OID
+	since  int // The savepoint that was last created or rolled back to.
 }
 
 // IsEmpty reports whether a call of Store is unnecessary.

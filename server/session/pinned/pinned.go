@@ -109,8 +109,8 @@ func (r *Registry) AddTable(s *Set, database engine.OID, rows *engine.Rows) {
 // tableID identifies a table across databases.
 type tableID struct{ database, table engine.OID }
 
-// Measure charges each Set for the rows that it keeps alive and that are no longer in the state. Each row is charged once,
-// to the newest version that contains it. Sets that hold the same version share its charge equally.
+// Measure charges each Set for the rows that it keeps alive and that are no longer in the state. Each row is charged
+// once, to the newest version that contains it. Sets that hold the same version share its charge equally.
 func (r *Registry) Measure(state State) {
 	now := state.Contents()
 	sizes := r.measureKeys(state)

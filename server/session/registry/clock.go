@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// coarseClock is the clock of pg_stat_activity. Reading the real clock twice per statement would add about 10% to a fast
-// statement's time, so under load a timer reads it instead. Otherwise no timer runs, because it would cost more.
+// coarseClock is the clock of pg_stat_activity. Reading the real clock twice per statement would add about 10% to a
+// fast statement's time, so under load a timer reads it instead. Otherwise no timer runs, because it would cost more.
 type coarseClock struct {
 	micros atomic.Int64 // The time of the last tick, in Unix microseconds; 0 while no timer runs.
 	reads  atomic.Int64 // Number of reads of the real clock.
@@ -15,8 +15,8 @@ type coarseClock struct {
 
 const (
 	clockInterval = 5 * time.Millisecond
-	// The timer starts after busyReads reads within busySpan, and stops after coarseTicks ticks. Continued load then starts
-	// it again.
+	// The timer starts after busyReads reads within busySpan, and stops after coarseTicks ticks. Continued load then
+	// starts it again.
 	busyReads   = 256
 	busySpan    = 10 * time.Millisecond
 	coarseTicks = 100

@@ -29,8 +29,8 @@ func (r *Registry) localLocks() []query.Lock {
 	return r.locksWith(backend.Locks(), backend.Leads())
 }
 
-// locksWith returns the locks of this node's sessions together with those of a lock table, which is complete if it is the
-// leader's.
+// locksWith returns the locks of this node's sessions together with those of a lock table, which is complete if it is
+// the leader's.
 func (r *Registry) locksWith(known []engine.LockState, complete bool) []query.Lock {
 	r.mu.Lock()
 	sessions := make(map[uint64]*Entry, len(r.sessions))
@@ -67,11 +67,13 @@ func (r *Registry) locksWith(known []engine.LockState, complete bool) []query.Lo
 // lockList builds the rows of pg_locks.
 type lockList struct {
 	sessions map[uint64]*Entry
-	waits    map[uint64]engine.LockState // The lock that each local session is waiting for; from the leader's lock table.
-	complete bool                        // The leader's lock table is available.
+	// The lock that each local session is waiting for; from the leader's lock table.
+	waits    map[uint64]engine.LockState
+	complete bool // The leader's lock table is available.
 	now      time.Time
 	locks    []query.Lock // Result rows.
-	asked    []query.Lock // On a follower, the lock requests that the leader has not answered yet. See addPresumedWaits.
+	// On a follower, the lock requests that the leader has not answered yet. See addPresumedWaits.
+	asked []query.Lock
 }
 
 // lockOf converts an entry of the leader's lock table to a pg_locks row.

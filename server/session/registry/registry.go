@@ -95,11 +95,12 @@ type Registry struct {
 	occupants map[engine.OID]int // Number of sessions connected to each database.
 	// snapshots holds the snapshots that running transactions have exported with pg_export_snapshot, by ID. The
 	// next field counts the exports since startup.
-	snapshots    map[string]exportedSnapshot
-	exported     uint32
-	stop         chan struct{}                       // Closed to stop the run goroutine; nil if it is not running.
-	errors       map[string]uint64                   // Number of errors sent to clients, by SQLSTATE class.
-	closedTotals struct{ statements, values uint64 } // Statements run and values allocated by closed sessions. See Totals.
+	snapshots map[string]exportedSnapshot
+	exported  uint32
+	stop      chan struct{}     // Closed to stop the run goroutine; nil if it is not running.
+	errors    map[string]uint64 // Number of errors sent to clients, by SQLSTATE class.
+	// Statements run and values allocated by closed sessions. See Totals.
+	closedTotals struct{ statements, values uint64 }
 	// Counters for pg_stat_database. The commits and rollbacks of a session are added here only when it closes.
 	databases map[engine.OID]query.DatabaseStatistics
 	sweepAt   int           // When the map above reaches this size, dropped databases are removed from it.

@@ -16,8 +16,8 @@ type Cluster interface {
 	Find(ctx context.Context, pid int32) (*query.Target, error)
 	// Activity returns the sessions of the other nodes, and a warning for each node that did not list them.
 	Activity(ctx context.Context) ([]query.Activity, []*sqlstate.Error, error)
-	// LeaderLocks returns the lock table of the leader, if that is another node and it answers. As on the leader, the owner
-	// of a lock equals a process ID only if the session is on this node.
+	// LeaderLocks returns the lock table of the leader, if that is another node and it answers. As on the leader, the
+	// owner of a lock equals a process ID only if the session is on this node.
 	LeaderLocks(ctx context.Context) ([]engine.LockState, bool)
 }
 
@@ -38,8 +38,8 @@ func (r *Registry) Find(pid int32) *query.Target {
 	}
 }
 
-// Signal cancels the statement of this node's session with the given process ID and start time, or terminates the session.
-// It reports whether there is such a session.
+// Signal cancels the statement of this node's session with the given process ID and start time, or terminates the
+// session. It reports whether there is such a session.
 func (r *Registry) Signal(pid int32, start int64, terminate bool) bool {
 	switch e, _ := r.find(pid); {
 	case e == nil, e.start != start:
@@ -68,8 +68,8 @@ type host struct {
 // Host returns the registry as the session's statements see it. Warnings for the client are passed to notice.
 func (e *Entry) Host(notice func(*sqlstate.Error)) query.Host { return host{e.registry, e, notice} }
 
-// Find implements query.Host. It notices if a statement cancels or terminates its own session, so that the statement can
-// fail.
+// Find implements query.Host. It notices if a statement cancels or terminates its own session, so that the
+// statement can fail.
 func (h host) Find(pid int32) (*query.Target, error) {
 	if pid == h.caller.pid {
 		h.caller.SignaledSelf = true
@@ -106,7 +106,8 @@ func (h host) ClusterActivity() ([]query.Activity, error) {
 	return list, nil
 }
 
-// Locks implements query.Host. If a follower gets no answer from the leader, it returns only the locks of its own sessions.
+// Locks implements query.Host. If a follower gets no answer from the leader, it returns only the locks of its
+// own sessions.
 func (h host) Locks() []query.Lock {
 	if h.Cluster != nil {
 		if table, ok := h.Cluster.LeaderLocks(h.caller.member.Context()); ok {

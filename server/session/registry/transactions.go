@@ -16,8 +16,9 @@ import (
 // transactionIDs assigns and tracks the transaction IDs of one node. A transaction gets an ID when it first changes
 // something or asks for its ID.
 //
-// The IDs that clients see must increase across nodes and restarts, whatever the clocks say. The commit of a transaction
-// that has asked for its ID therefore stores it, and the methods here receive the highest stored ID as "floor".
+// The IDs that clients see must increase across nodes and restarts, whatever the clocks say. The commit of a
+// transaction that has asked for its ID therefore stores it, and the methods here receive the highest stored
+// ID as "floor".
 type transactionIDs struct {
 	mu      sync.Mutex
 	first   uint64 // Smallest ID whose outcome is still known.
@@ -103,11 +104,11 @@ func (t *transactionIDs) wasSkipped(id uint64) bool {
 	return i < len(t.skipped) && t.skipped[i].first <= id
 }
 
-// show returns the ID under which a client sees its transaction. The transaction's ID so far is id, which may be 0. It is
-// replaced if another node, or an earlier run of this one, may have used a higher one.
+// show returns the ID under which a client sees its transaction. The transaction's ID so far is id, which may be 0. It
+// is replaced if another node, or an earlier run of this one, may have used a higher one.
 //
-// In a cluster, the result modulo the number of nodes is the node's rank, so two nodes do not return the same ID. It also
-// follows the clock, because the floor lacks the IDs of aborted transactions and of older releases.
+// In a cluster, the result modulo the number of nodes is the node's rank, so two nodes do not return the same ID. It
+// also follows the clock, because the floor lacks the IDs of aborted transactions and of older releases.
 func (t *transactionIDs) show(id, floor uint64, rank, nodes int, now time.Time) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -251,8 +252,8 @@ func (e *Entry) BeginTransaction() uint64 {
 	return id
 }
 
-// ShowTransaction returns the ID of the session's transaction when the client first asks for it. The ID is above every ID
-// up to floor that another node has assigned, so it can differ from the result of BeginTransaction.
+// ShowTransaction returns the ID of the session's transaction when the client first asks for it. The ID is above every
+// ID up to floor that another node has assigned, so it can differ from the result of BeginTransaction.
 func (e *Entry) ShowTransaction(floor uint64) uint64 {
 	rank, nodes := e.registry.rank()
 	id := e.registry.xids.show(e.xid, floor, rank, nodes, time.Now())

@@ -59,8 +59,8 @@ func (s *Set) Isolate(stored iter.Seq2[string, string]) (restore func()) {
 // Isolated reports whether Isolate is in effect.
 func (s *Set) Isolated() bool { return s.isolated }
 
-// overridden is the prefix of the keys under which Set.base keeps the server's values that other defaults have replaced.
-// No name of a parameter can contain it. A separate list would enlarge every session.
+// overridden is the prefix of the keys under which Set.base keeps the server's values that other defaults have
+// replaced. No name of a parameter can contain it. A separate list would enlarge every session.
 const overridden = "\x00"
 
 // noteOverride remembers the server's value of a parameter that is about to get another default.

@@ -9,7 +9,8 @@ type Entry interface {
 }
 
 // Statements looks up the entries that the caller stores with its statements. Such an entry disappears together with
-// its statement, so a Matcher does not need to know when a statement is dropped or replaced, except for [Matcher.Reset].
+// its statement, so a Matcher does not need to know when a statement is dropped or replaced, except for
+// [Matcher.Reset].
 type Statements[E Entry] interface {
 	// Prepared returns the entry for a Bind of the prepared statement with the given name.
 	Prepared(name []byte) E

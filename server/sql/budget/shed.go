@@ -216,8 +216,8 @@ func (n *Node) dropCaches(requester *SessionAccount) {
 	}
 }
 
-// sparesSuperusers reports whether the sessions of superusers that are not small use at most a quarter of the limit. The
-// caller must hold n.shedding.
+// sparesSuperusers reports whether the sessions of superusers that are not small use at most a quarter of the limit.
+// The caller must hold n.shedding.
 func (n *Node) sparesSuperusers() bool {
 	total := int64(0)
 	small := n.small()

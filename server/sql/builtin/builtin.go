@@ -35,8 +35,9 @@ func (f *Function) YieldsToUsers() bool { return f.Origin != Original }
 
 // Function is a row of pg_proc.
 type Function struct {
-	OID        uint32
-	Schema     string // Schema name; "" for an extension's function, whose schema is recorded in the database's catalog.
+	OID uint32
+	// Schema name; "" for an extension's function, whose schema is recorded in the database's catalog.
+	Schema     string
 	Extension  string
 	Name       string
 	Kind       byte // prokind: f (function), a (aggregate), w (window function) or p (procedure).

@@ -22,8 +22,8 @@ type Extension struct {
 	Comment                         string
 }
 
-// supportedExtensions lists the extensions that can be created. Those without functions or types only affect how rows are
-// stored, indexed or counted, so they have no effect in seqd.
+// supportedExtensions lists the extensions that can be created. Those without functions or types only affect how rows
+// are stored, indexed or counted, so they have no effect in seqd.
 var supportedExtensions = map[string]bool{
 	"plpgsql": true, "btree_gin": true, "btree_gist": true, "pg_prewarm": true,
 	"pg_stat_statements": true, "pg_trgm": true,

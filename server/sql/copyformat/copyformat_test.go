@@ -154,7 +154,8 @@ func FuzzRead(f *testing.F) {
 		}
 
 		written, err := writeAll(o, fields)
-		if ambiguous || sqlstate.CodeOf(err) == sqlstate.UntranslatableCharacter { // Escape sequences can produce any character.
+		// Escape sequences can produce any character.
+		if ambiguous || sqlstate.CodeOf(err) == sqlstate.UntranslatableCharacter {
 			return
 		}
 

@@ -72,7 +72,8 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	existing, taken := namespace.FindDatabase(s.Catalog(), c.Name)
-	if taken && existing.Name != c.Name { // The client has not found the old name of the default database in pg_database.
+	// The client has not found the old name of the default database in pg_database.
+	if taken && existing.Name != c.Name {
 		s.Notice(sqlstate.Noticef(sqlstate.DuplicateDatabase, "database \"%s\" already exists, skipping", c.Name))
 		return tag, nil
 	}

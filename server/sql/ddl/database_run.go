@@ -13,7 +13,8 @@ import (
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
 // makes that work while the two are the same database. See namespace.FindDatabase.
 
-// dropRenamedDefault only frees the name, and deletes nothing. Any role that could create the database again may do that.
+// dropRenamedDefault only frees the name, and deletes nothing. Any role that could create the database again
+// may do that.
 func (s *executor) dropRenamedDefault(db *engine.Database, force bool) error {
 	notOwner := s.mustOwn(db.Owner, "database", db.Name)
 	if notOwner != nil && !s.CurrentRole().CreateDB {

@@ -171,8 +171,8 @@ func checkKeyTablesKept(tables []*engine.Table, plan []engine.Dropped) error {
 }
 
 // dropKeys is called for a plan that drops seqd_keys, and with it the keys of the sequences that the plan keeps. That
-// requires CASCADE, and a warning then names them. Without CASCADE, a sequence that has no keys keeps its key offset and
-// its suspension.
+// requires CASCADE, and a warning then names them. Without CASCADE, a sequence that has no keys keeps its key offset
+// and its suspension.
 func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior) error {
 	if s.Changes().DiscardsKeys() {
 		return nil
@@ -278,8 +278,8 @@ func (s *executor) restoreKeptKeys() error {
 	return nil
 }
 
-// CheckKeysKept is called before a transaction that has dropped seqd_keys without CASCADE commits. Calls with a key take
-// no lock, so a sequence may have received its first key since. The state machine repeats the check from
+// CheckKeysKept is called before a transaction that has dropped seqd_keys without CASCADE commits. Calls with a key
+// take no lock, so a sequence may have received its first key since. The state machine repeats the check from
 // engine.ChecksFormat on.
 func CheckKeysKept(s Session) error {
 	return eachWithKeys(s, func(_ *engine.Sequence, _ engine.DumpedKeys, lost *sqlstate.Error) error { return lost })
@@ -339,8 +339,8 @@ func (s *executor) lockKeysFor(seq *engine.Sequence, options []engine.Option) er
 	return s.Evaluator().LockKeysAndSequence(seq.OID)
 }
 
-// keepKeyOffset is called when a locked sequence gets other parameters. It converts the key offset, and those that a dump
-// has announced or DROP EXTENSION has kept, so that they still cover the values that lost keys may have returned.
+// keepKeyOffset is called when a locked sequence gets other parameters. It converts the key offset, and those that a
+// dump has announced or DROP EXTENSION has kept, so that they still cover the values that lost keys may have returned.
 func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error {
 	from, tx := old.Params, s.Changes()
 	if engine.IsTemporary(old.OID) || (from.Start == to.Start && from.Increment == to.Increment) {

@@ -22,7 +22,8 @@ import (
 // addSequence creates a sequence, in a range of its own if the server asks for that.
 func (s *executor) addSequence(n engine.NewSequence) error {
 	pool := s.IDs().PoolFor(n.Definition.Params, math.MaxInt64)
-	if pool == (idrange.Pool{}) || n.Definition.State.LastValue != n.Definition.Params.Start { // The latter is due to RESTART.
+	// The latter is due to RESTART.
+	if pool == (idrange.Pool{}) || n.Definition.State.LastValue != n.Definition.Params.Start {
 		return s.Changes().CreateSequence(n)
 	}
 
@@ -52,7 +53,8 @@ func (s *executor) offsetOf(seq engine.OID) idrange.Offset {
 func (s *executor) chooseOffset(seq *engine.Sequence, pool idrange.Pool) idrange.Offset {
 	db := s.Database()
 	name := seq.Name
-	if schema, ok := db.SchemaByOID(seq.Schema); ok && !engine.IsTemporary(seq.OID) { // The name of a temporary schema varies.
+	// The name of a temporary schema varies.
+	if schema, ok := db.SchemaByOID(seq.Schema); ok && !engine.IsTemporary(seq.OID) {
 		name = schema.Name + "." + name
 	}
 
@@ -240,7 +242,8 @@ func (s *executor) fitEach(sequences []engine.OID) error {
 	return nil
 }
 
-// isIndexedUniquely reports whether one of the columns is part of a unique index, so that a foreign key can reference it.
+// isIndexedUniquely reports whether one of the columns is part of a unique index, so that a foreign key can
+// reference it.
 func isIndexedUniquely(db *engine.Database, t *engine.Table, columns []int16) (found bool) {
 	db.IndexesOf(t.OID, func(i *engine.Index) bool {
 		found = i.Unique &&

@@ -201,7 +201,8 @@ func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexCol
 	}
 
 	class := syscat.OpClassOf(i, c, typ)
-	fits := class.IsFor(typ) || (builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ))) // See checkEquality.
+	// See checkEquality.
+	fits := class.IsFor(typ) || (builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ)))
 	if c.OpClass != "" && class.OID != 0 && !fits {
 		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "operator class \"%s\" does not accept data type %s",
 			class.Name, pgtypes.Format(typ)).

@@ -91,8 +91,8 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 		next.Options = &options
 	}
 
-	// A missing secret starts an epoch even if it is the current one. Nodes fill their caches during the suspension, and
-	// engine.Database.SecretReplaceable would not notice the use of those values.
+	// A missing secret starts an epoch even if it is the current one. Nodes fill their caches during the suspension,
+	// and engine.Database.SecretReplaceable would not notice the use of those values.
 	supplied := label.specified["secret"] && s.Database().Suspension(seq) == engine.SecretNotLoaded
 	if seq.Order != next.Order || options != s.labelOf(seq).LabelOptions || supplied {
 		if err := s.setOptions(seq, &next, pos); err != nil {

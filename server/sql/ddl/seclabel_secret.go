@@ -10,8 +10,8 @@ import (
 // engine.SecretSuppliedMarker). This file records both facts, and ends that suspension.
 
 // SecretInUse reports whether seq is a shuffled sequence that has returned values and is not suspended. The argument is
-// its position. The nodes fill their caches of an offline sequence before it is used, so only the statistics can tell in
-// that case.
+// its position. The nodes fill their caches of an offline sequence before it is used, so only the statistics can tell
+// in that case.
 func SecretInUse(s Session, seq *engine.Sequence, at sequence.State) (bool, error) {
 	switch db := s.Database(); {
 	case seq.Values() != engine.ShuffledValues || db.Suspension(seq) != "":
@@ -25,8 +25,8 @@ func SecretInUse(s Session, seq *engine.Sequence, at sequence.State) (bool, erro
 	return hasReturnedValues(s, seq)
 }
 
-// noteDumpedRange is called when CREATE SEQUENCE finds that its name is taken. psql continues after that error, with the
-// label and the position.
+// noteDumpedRange is called when CREATE SEQUENCE finds that its name is taken. psql continues after that error, with
+// the label and the position.
 func (s *executor) noteDumpedRange(existing engine.Relation, dumped sequence.Params) {
 	if seq, ok := existing.(*engine.Sequence); ok && s.DumpedRanges() != nil {
 		s.DumpedRanges()[seq.OID] = sameRange(seq.Params, dumped)

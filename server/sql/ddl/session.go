@@ -167,13 +167,13 @@ type Notices interface {
 	ClientError(err error) *sqlstate.Error
 	// RestoringDump reports whether the session is restoring a dump.
 	RestoringDump() bool
-	// DumpedRanges returns nil unless the session is loading the output of pg_dump. For each sequence that the dump could
-	// not create because it exists, the map says whether the dump has the same MINVALUE and MAXVALUE.
+	// DumpedRanges returns nil unless the session is loading the output of pg_dump. For each sequence that the dump
+	// could not create because it exists, the map says whether the dump has the same MINVALUE and MAXVALUE.
 	DumpedRanges() map[engine.OID]bool
 	// CreatedByDump reports whether the dump that the session is loading has created an object.
 	CreatedByDump(oid engine.OID) bool
-	// LabelRejected makes the secret of a sequence no longer count as supplied, although the statement is about to fail.
-	// psql continues with the position, which belongs to another secret.
+	// LabelRejected makes the secret of a sequence no longer count as supplied, although the statement is about to
+	// fail. psql continues with the position, which belongs to another secret.
 	LabelRejected(seq engine.OID)
 	// Omit decides whether a statement may continue without a part that failed with err, such as an
 	// unsupported default. While a dump is being restored, it warns once for each kind of omission and

@@ -364,7 +364,8 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 		Kind: engine.OptionAs,
 		Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) },
 	}}
-	if seq.Values() == engine.ShuffledValues { // The bounds determine the permutation, so they must not follow the type.
+	// The bounds determine the permutation, so they must not follow the type.
+	if seq.Values() == engine.ShuffledValues {
 		options = append(options, engine.Option{
 			Kind:  engine.OptionMinValue,
 			Value: strconv.FormatInt(seq.Params.Min, 10),

@@ -143,7 +143,8 @@ func (s *executor) renameColumn(t *engine.Table, number int16, name string) *eng
 func (s *executor) renameInIndexes(t *engine.Table, number int16, name string) error {
 	ev := s.Evaluator()
 	return s.rewriteIndexes(t, func(text string, key bool) string {
-		if last := len(text) - 1; key && text[0] == '(' && text[last] == ')' { // Only a function call has no parentheses.
+		// Only a function call has no parentheses.
+		if last := len(text) - 1; key && text[0] == '(' && text[last] == ')' {
 			return "(" + query.WithColumnName(ev, text[1:last], t, number, name) + ")"
 		}
 		return query.WithColumnName(ev, text, t, number, name)

@@ -27,7 +27,8 @@ func expressionText(s Session, _ *Call, a []Value) (Value, error) {
 	list := syscat.TreeList(a[0].Text())
 	for i, tree := range list {
 		list[i] = syscat.TreeText(tree, engine.SequenceText)
-		if known && !(syscat.HasMark(tree) && strings.HasPrefix(tree, "nextval(")) { // A nextval call has only one form.
+		// A nextval call has only one form.
+		if known && !(syscat.HasMark(tree) && strings.HasPrefix(tree, "nextval(")) {
 			list[i] = s.ShownText(list[i], t, len(a) > 2 && a[2].Bool())
 		}
 	}

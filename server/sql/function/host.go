@@ -14,7 +14,8 @@ type Host interface {
 	ClusterActivity() ([]Activity, error)
 	// Locks returns the locks that sessions hold or are waiting for.
 	Locks() []Lock
-	// Find returns the session with the given process ID on any node, or nil if there is none. It fails if it cannot tell.
+	// Find returns the session with the given process ID on any node, or nil if there is none. It fails if it
+	// cannot tell.
 	Find(pid int32) (*Target, error)
 	StartTime() int64
 	// SystemIdentifier returns the cluster's identifier, which is the same on all nodes.
@@ -22,7 +23,8 @@ type Host interface {
 	// TransactionStatus implements pg_xact_status. It returns "" if the status is no longer known, and fails with
 	// 22023 (invalid_parameter_value) if the ID is in the future.
 	TransactionStatus(id uint64) (string, error)
-	// Finished returns the transactions that have finished on this node. The result is shared, and its Max is above floor.
+	// Finished returns the transactions that have finished on this node. The result is shared, and its Max is
+	// above floor.
 	Finished(floor uint64) *pgtypes.Snapshot
 	// NotificationQueueUsage returns the fraction of the notification queue that is in use, from 0 to 1.
 	NotificationQueueUsage() float64
@@ -84,7 +86,8 @@ type Upstream struct {
 type Target struct {
 	Start int64 // Start time, which distinguishes the sessions that have had the same process ID.
 	Role  engine.OID
-	// Superuser reports whether the role is a superuser on the session's node, whose catalog may be newer than this node's.
+	// Superuser reports whether the role is a superuser on the session's node, whose catalog may be newer than
+	// this node's.
 	Superuser bool
 	// Signal cancels the session's statement, or terminates the session. It returns false if the session has closed.
 	Signal func(terminate bool) (bool, error)

@@ -125,8 +125,8 @@ func ownActivity(s Session) Activity {
 	return Activity{}
 }
 
-// signal cancels the statement of a session on any node, or terminates the session. It returns the session, or nil if there
-// is none.
+// signal cancels the statement of a session on any node, or terminates the session. It returns the session, or nil if
+// there is none.
 func signal(s Session, pid int32, terminate bool) (*Target, error) {
 	t, err := s.Host().Find(pid)
 	if err != nil {
@@ -197,8 +197,8 @@ func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
 	return pgtypes.NewBool(false), nil
 }
 
-// maySignal checks that the current role has the privileges of the target session's role or of pg_signal_backend. Only a
-// superuser can signal a superuser's session.
+// maySignal checks that the current role has the privileges of the target session's role or of pg_signal_backend. Only
+// a superuser can signal a superuser's session.
 func maySignal(s Session, t *Target, terminate bool) error {
 	superuser := "cancel superuser query"
 	member := "query is being canceled"

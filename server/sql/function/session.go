@@ -15,8 +15,8 @@ type Session interface {
 	ServerSession
 	// Meter counts the work and the temporary memory of a call.
 	Meter() *meter.Meter
-	// Made charges the statement for a value that an aggregate or a set has created. The results of ordinary functions are
-	// charged by their caller.
+	// Made charges the statement for a value that an aggregate or a set has created. The results of ordinary functions
+	// are charged by their caller.
 	Made(v Value) error
 	// ShownText formats a stored expression over a table's columns as PostgreSQL shows it. If pretty is true, it omits
 	// redundant parentheses.
@@ -65,8 +65,8 @@ type ServerSession interface {
 	SetVal(seq engine.OID, value int64, isCalled bool) (int64, error)
 	// Advance implements seqd.advance.
 	Advance(seq engine.OID, value int64) (int64, error)
-	// Skip makes a sequence of any kind skip values on behalf of the named function, and returns its last_value. It does
-	// not check privileges. If atCommit is set, the skip can wait for the commit, and a rollback then undoes it.
+	// Skip makes a sequence of any kind skip values on behalf of the named function, and returns its last_value. It
+	// does not check privileges. If atCommit is set, the skip can wait for the commit, and a rollback then undoes it.
 	Skip(function string, seq engine.OID, count engine.SkipCount, atCommit bool) (int64, error)
 	// CatalogChanges returns the transaction's changes, or an error if the named function cannot add to them.
 	CatalogChanges(function string) (*engine.Tx, error)
@@ -77,8 +77,8 @@ type ServerSession interface {
 	// replicated position, which is also its exact position if SequenceUses does not list the sequence.
 	SequenceUses() ([]engine.SequenceUse, error)
 	Replicated(seq engine.OID) engine.Position
-	// PositionArchived waits until a restore from the archive would keep the given epoch of a sequence. It returns false if
-	// the archive is unavailable.
+	// PositionArchived waits until a restore from the archive would keep the given epoch of a sequence. It returns
+	// false if the archive is unavailable.
 	PositionArchived(seq engine.OID, epoch uint64) (bool, error)
 	// IgnoreReads exempts rows and keys from the wait for the archive until end is called. It is for statistics, which
 	// reveal no value and must be available during an outage.

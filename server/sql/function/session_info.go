@@ -92,7 +92,8 @@ func init() {
 // inRecovery reports whether another node is the leader, so that a follower looks like a PostgreSQL standby. Every node
 // accepts changes, but clients that search for the primary should find just one.
 //
-// pg_dump omits the data of a standby's unlogged sequences and tables, which a follower has. It therefore receives false.
+// pg_dump omits the data of a standby's unlogged sequences and tables, which a follower has. It therefore
+// receives false.
 func inRecovery(s Session, _ *Call, _ []Value) (Value, error) {
 	standby, _ := s.Setting("in_hot_standby")
 	return pgtypes.NewBool(standby == "on" && !s.IsPgDump()), nil

@@ -133,8 +133,8 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 }
 
 // warnIfUnchecked warns if the call resumes what a restore has left, although nothing has compared it with the IDs in
-// use. A sequence with keys is judged by those alone, because few applications use its ordinary counter too. The argument
-// says whether the call also ends the hold of that counter.
+// use. A sequence with keys is judged by those alone, because few applications use its ordinary counter too. The
+// argument says whether the call also ends the hold of that counter.
 func (r *resumption) warnIfUnchecked(endsHold bool) error {
 	if r.skip > 0 || (r.cause != engine.Held && r.cause != engine.LostAllocations) {
 		return nil

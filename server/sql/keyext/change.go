@@ -31,7 +31,8 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 	return change(s, row, largeLoadHint, func(seq *engine.Sequence, key string, value int64) error {
 		if keys := AnnouncedByKey(key); keys != (engine.DumpedKeys{}) {
 			if t == Keys && s.RestoringDump() && engine.CheckKeyed(seq) != nil {
-				return nil // A restore suspends the keys of every plain sequence. If the source has real keys, their rows fail.
+				// A restore suspends the keys of every plain sequence. If the source has real keys, their rows fail.
+				return nil
 			}
 			if t == Keys && s.AnnouncementLoaded(seq, keys) {
 				return nil

@@ -27,8 +27,8 @@ func TestDropExtensionNeedsCascade(t *testing.T) {
 	a.expectNotice("DROP EXTENSION seqd_keys", "")
 }
 
-// TestOffsetSurvivesDropExtension checks the first value of a key that may have been lost. With the original options, the
-// offset takes it to 1001.
+// TestOffsetSurvivesDropExtension checks the first value of a key that may have been lost. With the original options,
+// the offset takes it to 1001.
 func TestOffsetSurvivesDropExtension(t *testing.T) {
 	const drop, create = "DROP EXTENSION seqd_keys;", "CREATE EXTENSION seqd_keys;"
 	const load, alter = "INSERT INTO sequence_keys VALUES ('s', 'lost', 11);", "ALTER SEQUENCE s INCREMENT 1;"
@@ -178,7 +178,8 @@ func TestLoadThatMovesNothing(t *testing.T) {
 	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 5); SELECT nextval('s', 'a')", "[[1]]")
 }
 
-// TestAlterWhileSuspendedWarns checks the warning that a later skip would count smaller steps than the lost values took.
+// TestAlterWhileSuspendedWarns checks the warning that a later skip would count smaller steps than the lost
+// values took.
 func TestAlterWhileSuspendedWarns(t *testing.T) {
 	c, _ := start(t)
 	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 4", "")

@@ -31,8 +31,8 @@ type Session interface {
 	// waits for the other changes of the key offset without blocking nextval, unless the transaction does so already.
 	LockKeysAndSequence(seq engine.OID) error
 	// ResumeKeys ends the suspension of a sequence's keys when the transaction commits. It waits for concurrent loads
-	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed them.
-	// In either case, the largest skip of these calls and of the transaction applies.
+	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed
+	// them. In either case, the largest skip of these calls and of the transaction applies.
 	// The result skipped reports whether this call has raised that skip. ResumeKeys does not check privileges.
 	ResumeKeys(seq *engine.Sequence, skip uint64) (resumed, skipped bool, err error)
 	// ClearKeyOffset makes the future keys of a sequence start at START when the transaction commits. It does not check
@@ -42,10 +42,11 @@ type Session interface {
 	RestoringDump() bool
 	// LoadsPgDump reports whether the script seems to be the output of pg_dump.
 	LoadsPgDump() bool
-	// KeyLoaded records that the running statement is inserting a row with the given key and value into one of the tables.
+	// KeyLoaded records that the running statement is inserting a row with the given key and value into one
+	// of the tables.
 	KeyLoaded(t Table, seq *engine.Sequence, key string, value int64) error
-	// AnnouncementLoaded records that the running statement has inserted a row for which AnnouncedByKey returns keys. It
-	// returns false unless the session is loading a dump.
+	// AnnouncementLoaded records that the running statement has inserted a row for which AnnouncedByKey returns keys.
+	// It returns false unless the session is loading a dump.
 	AnnouncementLoaded(seq *engine.Sequence, keys engine.DumpedKeys) bool
 }
 

@@ -71,7 +71,8 @@ func (c client) expect(sql, want string) {
 	}
 }
 
-// expectNotice runs sql, which must succeed. A notice or a warning must contain want, or there must be none if it is empty.
+// expectNotice runs sql, which must succeed. A notice or a warning must contain want, or there must be none if
+// it is empty.
 func (c client) expectNotice(sql, want string) {
 	c.t.Helper()
 	c.notices.Reset()

@@ -169,8 +169,10 @@ type MinMaxExpr struct {
 
 // SQLValueFunction is a function that is written without parentheses, such as CURRENT_USER or CURRENT_DATE.
 type SQLValueFunction struct {
-	Name   string // lower case: "current_date", "current_timestamp", "current_user", "session_user", "current_catalog", "current_schema" …
-	Typmod int    // precision, -1 if none
+	// lower case: "current_date", "current_timestamp", "current_user", "session_user", "current_catalog",
+	// "current_schema" …
+	Name   string
+	Typmod int // precision, -1 if none
 	Pos    Pos
 }
 

@@ -149,7 +149,8 @@ func commentHoldsPassword(m *meter.Meter, text string) bool {
 	return len(text) > len("://a:b@") && HoldsPassword(m, m.Join(text, "."))
 }
 
-// secretFinder decides which tokens are secret. A statement that is shown has often failed, so it assumes no valid syntax.
+// secretFinder decides which tokens are secret. A statement that is shown has often failed, so it assumes no
+// valid syntax.
 type secretFinder struct {
 	meter  *meter.Meter
 	src    string

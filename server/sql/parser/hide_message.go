@@ -37,7 +37,8 @@ func HideInMessage(message string, statements ...string) string {
 var (
 	// contextLine matches the end of a statement in the context of an error.
 	contextLine = regexp.MustCompile(`"\n(?:PL/pgSQL|SQL) function `)
-	// passwordStart matches a text that ends just inside a password, and labelSecretStart one that ends before a secret.
+	// passwordStart matches a text that ends just inside a password, and labelSecretStart one that ends
+	// before a secret.
 	passwordStart    = regexp.MustCompile(`(?is)` + quotedPassword + `|` + rolePassword + `\s*\S`)
 	labelSecretStart = regexp.MustCompile(`(?i)\bsecret\s*=\s*['\w$"]`)
 	passwordWord     = regexp.MustCompile(`(?is)^.*\bpassword\b`)

@@ -84,8 +84,8 @@ func errSQLJSON(construct string, pos Pos) *sqlstate.Error {
 		WithHint("Use the JSON functions and operators of PostgreSQL 15, such as json_build_object.").At(int(pos))
 }
 
-// UnsupportedSQLJSON returns an error if a call that matches no function is SQL/JSON syntax in PostgreSQL 16 to 18, as in
-// JSON_ARRAY(1, 2). Otherwise it returns nil.
+// UnsupportedSQLJSON returns an error if a call that matches no function is SQL/JSON syntax in PostgreSQL 16 to 18, as
+// in JSON_ARRAY(1, 2). Otherwise it returns nil.
 func UnsupportedSQLJSON(c *FuncCall) error {
 	name := c.Name[0]
 	if len(c.Name) == 1 && (sqlJSONFunctions[name] || name == "json_scalar") &&

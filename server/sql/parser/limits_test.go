@@ -105,7 +105,8 @@ func isDepthOK(t *testing.T, sql string) bool {
 	return err == nil
 }
 
-// TestDepthError checks that the error is PostgreSQL's, except for its advice to raise a setting that has no effect here.
+// TestDepthError checks that the error is PostgreSQL's, except for its advice to raise a setting that has no
+// effect here.
 func TestDepthError(t *testing.T) {
 	_, err := Parse("SELECT " + strings.Repeat("(", 100_000))
 	e := sqlstate.From(err)

@@ -10,7 +10,8 @@ import (
 	"seqd/server/sql/spi"
 )
 
-// ErrRaised is the Cause of an error that RAISE has created. Its SQLSTATE is the user's choice, and says nothing about seqd.
+// ErrRaised is the Cause of an error that RAISE has created. Its SQLSTATE is the user's choice, and says
+// nothing about seqd.
 var ErrRaised = errors.New("raised by a function")
 
 // defaultCodes lists the SQLSTATE of RAISE without a condition. It is 00000 for the other levels.

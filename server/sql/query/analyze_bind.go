@@ -68,8 +68,8 @@ func (a *analyzer) bindUnicode(c *callExpr) {
 	}
 }
 
-// inheritsCollationC reports whether an operand of e has the collation "C". A COLLATE clause and the type name give that
-// collation, and only strings pass it on. The condition of a CASE, for example, does not.
+// inheritsCollationC reports whether an operand of e has the collation "C". A COLLATE clause and the type name give
+// that collation, and only strings pass it on. The condition of a CASE, for example, does not.
 func (a *analyzer) inheritsCollationC(e expr) (found bool) {
 	visitChildren(e, func(operand *expr) {
 		if x := *operand; x != nil && !found {

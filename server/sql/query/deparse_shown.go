@@ -69,8 +69,8 @@ func (r *execution) ShownCondition(text string, t *engine.Table, pretty bool) st
 	return shown
 }
 
-// newExpressionWriter returns a viewWriter without a query. It supports more kinds of expressions than a plain deparser,
-// whose text must be fit for storing.
+// newExpressionWriter returns a viewWriter without a query. It supports more kinds of expressions than a plain
+// deparser, whose text must be fit for storing.
 func newExpressionWriter(s Session, pretty bool) *viewWriter {
 	w := &viewWriter{
 		v:      &viewSession{Session: s, bound: namespace.NewBindings(&engine.View{})},

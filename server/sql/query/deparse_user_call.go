@@ -155,8 +155,8 @@ func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 // replaceable matches a possibly qualified name or a string literal at the start of a text.
 var replaceable = regexp.MustCompile(reference.String() + `|^'[^']*'`)
 
-// replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the statement
-// that parseTarget makes of it.
+// replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the
+// statement that parseTarget makes of it.
 func replaceNames(text string, names map[parser.Pos]string) string {
 	places := make([]parser.Pos, 0, len(names))
 	for at := range names {

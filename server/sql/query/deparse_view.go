@@ -160,7 +160,8 @@ func operands(calls []*callExpr, side int) (list []expr) {
 // field writes (row).name. The field of a whole row has the name that the text gives to its column.
 func (w *viewWriter) field(n *fieldExpr) {
 	w.list("(", []expr{n.arg}, ").")
-	f := (&scope{a: &analyzer{s: w.v.Session}}).rowFields(w.meant(n.arg))[n.index] // Current names, not those of the view.
+	// Current names, not those of the view.
+	f := (&scope{a: &analyzer{s: w.v.Session}}).rowFields(w.meant(n.arg))[n.index]
 	if f.origin != nil {
 		f.name = w.fields[f.origin]
 		w.early = w.early || f.name == ""

@@ -246,7 +246,8 @@ func (c *changes) finish(p *Plan) error {
 
 	err := c.runEvents()
 	for _, t := range c.tables {
-		t.batch, t.statements, t.f.changes = keyBatch{}, nil, nil // A deferred check can keep t until the transaction ends.
+		// A deferred check can keep t until the transaction ends.
+		t.batch, t.statements, t.f.changes = keyBatch{}, nil, nil
 	}
 
 	return err

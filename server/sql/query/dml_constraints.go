@@ -20,10 +20,12 @@ type guard struct {
 	rel       *heapRelation
 	generated []generatedColumn
 	checks    []rowCheck
-	keys      []*indexKey    // Keys of the unique indexes, in the order in which PostgreSQL checks them.
-	indexes   []*indexKey    // The keys, and those of the other indexes that call user-defined functions, in the same order.
-	limited   []*indexKey    // Keys of the indexes for which PostgreSQL could reject a row; see checkRow.
-	indexed   []int          // Positions of the columns that any index reads; nil if no index calls a user-defined function.
+	keys      []*indexKey // Keys of the unique indexes, in the order in which PostgreSQL checks them.
+	// The keys, and those of the other indexes that call user-defined functions, in the same order.
+	indexes []*indexKey
+	limited []*indexKey // Keys of the indexes for which PostgreSQL could reject a row; see checkRow.
+	// Positions of the columns that any index reads; nil if no index calls a user-defined function.
+	indexed   []int
 	triggers  *tableTriggers // nil if the table has no enabled triggers
 	cells     int
 	exprBytes int // Approximate size of the expressions.

@@ -36,8 +36,8 @@ func (k *indexKey) hasLimits() bool {
 	return k.functions == nil && (k.mayFail || includesString || slices.ContainsFunc(k.types, isString))
 }
 
-// checkIndexRows calls checkRow for the row in the table's frame. If that replaces the row old, it skips the indexes whose
-// columns are unchanged.
+// checkIndexRows calls checkRow for the row in the table's frame. If that replaces the row old, it skips the indexes
+// whose columns are unchanged.
 func (t *changedTable) checkIndexRows(old []value) error {
 	changed := func(column int16) bool {
 		at := t.rel.place(column)
@@ -179,7 +179,8 @@ func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) 
 
 func alignUp(size, unit int) int { return (size + unit - 1) / unit * unit }
 
-// leastWithPglz returns a lower bound for the size of a string after an index has compressed it with the default method.
+// leastWithPglz returns a lower bound for the size of a string after an index has compressed it with the
+// default method.
 func leastWithPglz(text string) int {
 	if longValueHead+len(text) <= minCompressed {
 		return len(text)
@@ -197,8 +198,8 @@ func leastCompressed(text string) int {
 	return min(pglzSize(len(text), literals), literals+3*runs+4)
 }
 
-// pglzSize returns a lower bound for the size of a string with the given length and number of literal bytes. Each literal
-// costs nine bits, and the string is stored unchanged unless it shrinks by a quarter.
+// pglzSize returns a lower bound for the size of a string with the given length and number of literal bytes. Each
+// literal costs nine bits, and the string is stored unchanged unless it shrinks by a quarter.
 func pglzSize(length, literals int) int {
 	if least := literals * 9 / 8; least < length*3/4 {
 		return least
@@ -206,9 +207,9 @@ func pglzSize(length, literals int) int {
 	return length
 }
 
-// repetitions divides a string into runs that a compression could replace, and literal bytes. Both of PostgreSQL's methods
-// replace only four or more bytes that have occurred before. A collision of hashes, or an unexamined end, only lowers the
-// bounds that follow from the result.
+// repetitions divides a string into runs that a compression could replace, and literal bytes. Both of PostgreSQL's
+// methods replace only four or more bytes that have occurred before. A collision of hashes, or an unexamined end, only
+// lowers the bounds that follow from the result.
 func repetitions(text string) (literals, runs int) {
 	const least, examined, hashBits = 4, 16 << 10, 19
 	var seen [1 << hashBits / 64]uint64

@@ -146,7 +146,8 @@ func (p *probe) check(t *testing.T, name string, statement func() error) (err er
 
 	for range 3 {
 		err = p.run(statement)
-		if held := p.Meter().Mark(); err == nil && held != 0 { // A statement with many rows would accumulate these bytes.
+		// A statement with many rows would accumulate these bytes.
+		if held := p.Meter().Mark(); err == nil && held != 0 {
 			t.Errorf("%s: the Meter still counts %d bytes", name, held)
 		}
 

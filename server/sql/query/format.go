@@ -28,7 +28,8 @@ func (a *analyzer) requireIf(condition bool, format uint64) {
 }
 
 // noteFunction records the use of a function or cast that older releases lack. These are the functions of
-// PostgreSQL 16 to 18, the casts that produce an opaque value, the function of seqd_keys 1.1, and those for ended leases.
+// PostgreSQL 16 to 18, the casts that produce an opaque value, the function of seqd_keys 1.1, and those for
+// ended leases.
 func (a *analyzer) noteFunction(fn *builtin.Function) {
 	a.requireIf(fn.Origin == builtin.LaterPostgres || pgtypes.IsOpaque(fn.Result), engine.OptionsFormat)
 	a.requireIf(fn.Origin == builtin.KeysUpdate, engine.SuspensionFormat)

@@ -21,7 +21,8 @@ const (
 	LocaleUnused  LocaleUse = iota
 	LocaleCase              // The expression converts case.
 	LocaleClasses           // It matches patterns, which can name character classes.
-	LocaleAny               // It orders strings, or passes them to a user-defined function. Even ASCII strings are affected.
+	// It orders strings, or passes them to a user-defined function. Even ASCII strings are affected.
+	LocaleAny
 )
 
 // LocaleUseOf returns how an expression over the columns of a table uses the locale.

@@ -328,8 +328,8 @@ func (p *Plan) Open(s Session, args []pgtypes.Value) (Rows, error) {
 	return r, nil
 }
 
-// arguments returns the values of the parameters for an execution. It looks up the object's name for each parameter of a
-// reg* type that was supplied as a number.
+// arguments returns the values of the parameters for an execution. It looks up the object's name for each parameter of
+// a reg* type that was supplied as a number.
 func (p *Plan) arguments(s Session, args []pgtypes.Value) []pgtypes.Value {
 	if p.bound != nil {
 		return p.bound

@@ -55,7 +55,8 @@ func (r *catalogRelation) restrict(c expr, slot int) {
 			r.prefix = prefix
 			r.exact = exact
 		}
-	case catalog.Name == "pg_depend" && name == "refclassid" && function == "oideq": // pg_dump lists the members of extensions.
+	case catalog.Name == "pg_depend" && name == "refclassid" && function == "oideq":
+		// pg_dump lists the members of extensions.
 		r.ofExtensions = values[0].OID() == uint32(engine.ClassExtension)
 	}
 }

@@ -14,8 +14,8 @@ import (
 // Many drivers put a statement's arguments into its text. Statements that differ only in such literals have the same
 // shape, and can share a plan in which the literals are parameters.
 //
-// This must not be observable. A literal therefore becomes a parameter only where its value has no influence on the plan.
-// Plan.Bind does all the work that analysis would do with the values. If any of it fails, the caller analyzes the
+// This must not be observable. A literal therefore becomes a parameter only where its value has no influence on the
+// plan. Plan.Bind does all the work that analysis would do with the values. If any of it fails, the caller analyzes the
 // statement as usual, so an error has the usual position and comes before any call of nextval.
 
 // Shape is a statement's text without its data.
@@ -27,8 +27,9 @@ type Shape struct {
 	searches bool // The statement has a WHERE clause.
 }
 
-// ShapeOf returns the shape of the only statement in sql, or nil unless the statement is on a single table and has data.
-// Data are the strings and numbers in one row of VALUES, in SET, and in the conditions column = x and column IN (x, …).
+// ShapeOf returns the shape of the only statement in sql, or nil unless the statement is on a single table and has
+// data. Data are the strings and numbers in one row of VALUES, in SET, and in the conditions column = x and column
+// IN (x, …).
 func ShapeOf(stmt parser.Statement, sql string) *Shape {
 	h := &Shape{literals: make([]*parser.Const, 0, 4)}
 	switch stmt := stmt.(type) {

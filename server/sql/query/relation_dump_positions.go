@@ -20,7 +20,8 @@ type dumpedPositions struct {
 }
 
 const (
-	// rolesQuery is the first query of pg_dump's transaction, unless it has looked up the patterns of options such as -t.
+	// rolesQuery is the first query of pg_dump's transaction, unless it has looked up the patterns of
+	// options such as -t.
 	rolesQuery = "SELECT oid, rolname FROM pg_catalog.pg_roles"
 	// refreshQuery orders the materialized views, which pg_dump does if and only if it dumps data.
 	refreshQuery = "WITH RECURSIVE w AS ( SELECT d1.objid, d2.refobjid"

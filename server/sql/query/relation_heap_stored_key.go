@@ -18,9 +18,9 @@ import (
 // with the row (see tuple.Keys). Nodes build the index from the stored keys. Queries never use such an index, so the
 // key is only a digest of the values.
 //
-// A row has no stored key if it was written before the cluster reached engine.SuspensionFormat. Its key is computed in the
-// mode Isolated whenever a node builds the index, until REINDEX or an UPDATE stores it. Until then, a new row's key is
-// computed in that mode too, for the comparison with such rows.
+// A row has no stored key if it was written before the cluster reached engine.SuspensionFormat. Its key is computed in
+// the mode Isolated whenever a node builds the index, until REINDEX or an UPDATE stores it. Until then, a new row's key
+// is computed in that mode too, for the comparison with such rows.
 
 // isStored reports whether rows store their keys for the index.
 func (k *indexKey) isStored() bool { return k.functions != nil && k.index.Unique }

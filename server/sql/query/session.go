@@ -30,7 +30,8 @@ type Session interface {
 	CallFunction(*spi.Call) (pgtypes.Value, error)
 	// RunAsOwner makes the session act for a table's owner, until leave is called.
 	RunAsOwner(owner engine.OID, mode OwnerMode) (leave func(), err error)
-	// Shuffled returns how many values of shuffled sequences the session has received, and the sequence of the last one.
+	// Shuffled returns how many values of shuffled sequences the session has received, and the sequence of
+	// the last one.
 	Shuffled() (count uint64, last engine.OID)
 	// WarnAndLog sends a warning about a table that client libraries are known to hide, and also logs it.
 	WarnAndLog(table engine.OID, warning *sqlstate.Error)

@@ -2,8 +2,9 @@ package query
 
 import "fmt"
 
-// visitChildren visits the direct subexpressions of e through pointers, so that a walk can replace them. It is not a method
-// of expr, because a closure that is passed to an interface's method is allocated, and a walk makes one for each node.
+// visitChildren visits the direct subexpressions of e through pointers, so that a walk can replace them. It is not
+// a method of expr, because a closure that is passed to an interface's method is allocated, and a walk makes one
+// for each node.
 func visitChildren(e expr, visit func(*expr)) {
 	switch e := e.(type) {
 	case *constExpr, *paramExpr, *columnExpr, *cellExpr, *valueFuncExpr, *groupExpr, *groupingExpr, *outerAggExpr:
@@ -68,8 +69,8 @@ func visitParts(e expr, visit func(*expr)) {
 		visitAll(e.call.args, visit)
 		visit(&e.arr)
 	case *rowCompareExpr:
-		// The operands of equal are those of less, and are never evaluated. Visiting both would take exponential time for
-		// nested comparisons.
+		// The operands of equal are those of less, and are never evaluated. Visiting both would take exponential time
+		// for nested comparisons.
 		for _, c := range e.less {
 			visitAll(c.args, visit)
 		}

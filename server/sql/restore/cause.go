@@ -41,7 +41,8 @@ var errInDefinition = errors.New("error in the query of a view or function")
 func InDefinition(err error) error {
 	e := *sqlstate.From(err)
 	if e.Code == sqlstate.InsufficientPrivilege || (e.Code[:2] != "22" && e.Code[:2] != "42" && e.Code[:2] != "54" &&
-		e.Code != sqlstate.ObjectNotInPrerequisiteState) { // A view is not updatable if its INSTEAD OF triggers were skipped.
+		// A view is not updatable if its INSTEAD OF triggers were skipped.
+		e.Code != sqlstate.ObjectNotInPrerequisiteState) {
 		return err
 	}
 
@@ -90,8 +91,9 @@ func (c Causes) wasSkipped(e *sqlstate.Error) bool {
 	return slices.ContainsFunc(missingNames(e), func(name string) bool { return c.has(Relation(name)) })
 }
 
-// inExtension reports whether the relation in an undefined_table error can belong to a skipped extension. pg_dump writes
-// the rows and privileges of such tables. They are in the extension's schema, or in a schema that it would have created.
+// inExtension reports whether the relation in an undefined_table error can belong to a skipped extension. pg_dump
+// writes the rows and privileges of such tables. They are in the extension's schema, or in a schema that it would
+// have created.
 func (c Causes) inExtension(e *sqlstate.Error) bool {
 	names := missingNames(e)
 	if !c.PgDump || len(names) == 0 || !c.has(AnExtension) {

@@ -17,7 +17,8 @@ import (
 // depends on something that seqd lacks or has changed: rows, a type, a collation or the locale.
 
 // Locale reports whether the locale explains the error of a constraint or a generated column for one row. The order of
-// strings can make a condition false or lead to RAISE, but does not explain a data exception such as a division by zero.
+// strings can make a condition false or lead to RAISE, but does not explain a data exception such as a
+// division by zero.
 func (c Causes) Locale(effect query.LocaleEffect, err error) bool {
 	return c.PgDump && (effect == query.CharactersEffect ||
 		(effect == query.OrderEffect && (sqlstate.CodeOf(err)[:2] != "22" || errors.Is(err, plpgsql.ErrRaised))))

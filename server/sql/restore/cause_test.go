@@ -160,7 +160,8 @@ func TestHeaderOfPgDump(t *testing.T) {
 		strings + "SELECT set_config('search_path', '', false);" + bodies + messages +
 			"SET search_path TO public": "SKIPPED",
 		bodies + messages: "42704",
-		messages + strings + "SET intervalstyle = iso_8601;" + bodies + messages: "42704", // A migration on a connection of Rails.
+		// A migration on a connection of Rails.
+		messages + strings + "SET intervalstyle = iso_8601;" + bodies + messages: "42704",
 		strings + bodies + messages + bodies:                                     "42704",
 	} {
 		runScript(t, header+"\nGRANT USAGE ON SCHEMA public TO nobody => "+want)

@@ -24,7 +24,8 @@ func CanSkipDDL(stmt parser.Statement) bool {
 		*parser.DropOwnedStmt, *parser.AlterPersistenceStmt, *parser.DoStmt, *parser.CallStmt:
 		return false
 	case *parser.TruncateStmt:
-		return len(stmt.Tables) == 1 && !stmt.RestartIdentity // pg_restore --jobs truncates a table before it loads the rows.
+		// pg_restore --jobs truncates a table before it loads the rows.
+		return len(stmt.Tables) == 1 && !stmt.RestartIdentity
 	case *parser.CreateExtensionStmt:
 		return stmt.Name != keyext.Name
 	case *parser.CreateTableStmt:
@@ -32,7 +33,8 @@ func CanSkipDDL(stmt parser.Statement) bool {
 	case *parser.AlterSequenceStmt:
 		return stmt.OnlyOwnedBy() // The owner can be a table that was skipped.
 	case *parser.SecLabelStmt:
-		return stmt.Provider != "" && stmt.Provider != "seqd" && stmt.Provider != keyext.Name // Without its labels, a sequence could return duplicates.
+		// Without its labels, a sequence could return duplicates.
+		return stmt.Provider != "" && stmt.Provider != "seqd" && stmt.Provider != keyext.Name
 	case *parser.RenameStmt:
 		return !isSequenceOrTable(stmt.Object)
 	case *parser.AlterObjectSchemaStmt:

@@ -28,8 +28,8 @@ const (
 // Relation returns the Skip for a relation. The name is unqualified.
 func Relation(name string) Skip { return namedSkip("relation " + name) }
 
-// Columns returns the Skip for the types, collations or inherited columns of a table, or for the base type or collation of
-// a domain. The name is unqualified.
+// Columns returns the Skip for the types, collations or inherited columns of a table, or for the base type or collation
+// of a domain. The name is unqualified.
 func Columns(table string) Skip { return namedSkip("columns " + table) }
 
 // extensionIn returns the Skip for AnExtension in a schema.

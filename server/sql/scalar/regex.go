@@ -263,7 +263,8 @@ func similarPattern(p, esc string) (Value, error) {
 	var b strings.Builder
 	b.WriteString("^(?:")
 
-	// depth is the nesting of brackets. members counts the characters of the bracket expression, except for a leading ^.
+	// depth is the nesting of brackets. members counts the characters of the bracket expression, except for
+	// a leading ^.
 	escaped := false
 	separators := 0
 	depth := 0

@@ -36,7 +36,8 @@ type regexKey struct {
 
 // regex is a compiled pattern. It is safe for concurrent use.
 //
-// Package regexp cannot replace it: PostgreSQL has other rules for the length of a match and for the text of its groups.
+// Package regexp cannot replace it: PostgreSQL has other rules for the length of a match and for the text
+// of its groups.
 type regex struct {
 	tree    *regexNode
 	program []instruction // A nondeterministic automaton. Instruction 0 is the exit of tree.

@@ -37,7 +37,8 @@ func trigramFunctions(all bool) map[string]MeteredFunc {
 	}
 }
 
-// trigram holds three bytes, each with its highest bit inverted. Trigrams therefore sort as PostgreSQL's signed bytes do.
+// trigram holds three bytes, each with its highest bit inverted. Trigrams therefore sort as PostgreSQL's
+// signed bytes do.
 type trigram uint32
 
 const trigramSigns = 0x808080

@@ -187,7 +187,8 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 
 	var expressions []string
 	for _, c := range ix.Columns {
-		if inner, ok := strings.CutPrefix(c.Expression, "("); ok { // These parentheses belong to the syntax of an index.
+		// These parentheses belong to the syntax of an index.
+		if inner, ok := strings.CutPrefix(c.Expression, "("); ok {
 			expressions = append(expressions, strings.TrimSuffix(inner, ")"))
 		} else if c.Expression != "" {
 			expressions = append(expressions, c.Expression)

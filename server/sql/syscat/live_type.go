@@ -96,7 +96,8 @@ func typesNamed(env Env, key value) Rows {
 	name := key.Text()
 	tables := tablesNamed(env, name)
 	types := definedTypesNamed(env, name)
-	if element, isArray := strings.CutPrefix(name, "_"); isArray && len(name)+maxCharBytes > maxNameBytes { // The name may have been truncated.
+	// The name may have been truncated.
+	if element, isArray := strings.CutPrefix(name, "_"); isArray && len(name)+maxCharBytes > maxNameBytes {
 		tables = collect(db.Tables)
 		types = collect(db.Types)
 	} else if isArray {

@@ -93,7 +93,8 @@ func offsetName(seconds int) string {
 // is the offset itself.
 func Abbreviation(t time.Time) string {
 	name, _ := t.Zone()
-	if m := posixSpec().FindStringSubmatch(name); m != nil && name == t.Location().String() { // Not an abbreviation such as -03.
+	// Not an abbreviation such as -03.
+	if m := posixSpec().FindStringSubmatch(name); m != nil && name == t.Location().String() {
 		name = strings.Trim(m[1], "<>")
 	}
 	return name

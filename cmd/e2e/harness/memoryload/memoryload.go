@@ -64,7 +64,8 @@ type run struct {
 
 // Run runs the load. It returns an error only if the load could not be set up.
 func Run(parent context.Context, opts Options) (Result, error) {
-	ctx, cancel := context.WithTimeout(parent, opts.Duration+3*time.Minute) // A busy machine needs longer for MinShortages.
+	// A busy machine needs longer for MinShortages.
+	ctx, cancel := context.WithTimeout(parent, opts.Duration+3*time.Minute)
 	defer cancel()
 
 	admin, err := connect(ctx, opts.Addr, "postgres")

@@ -97,8 +97,8 @@ func Scaled[N amount](tb testing.TB, n N) N {
 	return max(1, N(math.Round(float64(n)*factor)))
 }
 
-// Size returns short in the quick tier, and full otherwise. It is for what cannot be scaled, such as the size of a model.
-// make check runs the test again in its full form, but a sample does so only if the test has another reason.
+// Size returns short in the quick tier, and full otherwise. It is for what cannot be scaled, such as the size of a
+// model. make check runs the test again in its full form, but a sample does so only if the test has another reason.
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
 

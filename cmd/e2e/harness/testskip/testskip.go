@@ -1,12 +1,12 @@
 // Package testskip is the only way for a test to skip work, so that no skip goes unnoticed. Each test declares here
 // which runs leave it out, and gets its seed and its size here. Nothing else selects tests by name.
 //
-// make test and a plain go test run the quick tier. With -run, SEQD_SCALE or a test's own flag such as -rewrite, go test
-// runs the full tier, unless it also has -short.
+// make test and a plain go test run the quick tier. With -run, SEQD_SCALE or a test's own flag such as -rewrite, go
+// test runs the full tier, unless it also has -short.
 //
-// In the quick tier, Slow and Shortened defer work to make check: they add the test to a list, which make test summarizes
-// and make check then runs in full. Missing handles a test that cannot run on this machine at all, OnRequest one that
-// only another make target runs, and Sequential one that the race detector omits.
+// In the quick tier, Slow and Shortened defer work to make check: they add the test to a list, which make test
+// summarizes and make check then runs in full. Missing handles a test that cannot run on this machine at all, OnRequest
+// one that only another make target runs, and Sequential one that the race detector omits.
 //
 // Two environment variables apply to all tests. SEQD_SEED is the first seed of the random tests, and SEQD_SCALE
 // multiplies the number of its rounds. To stay within its time limit, CI sets SEQD_SCALE=sample, which selects fewer

@@ -1,5 +1,5 @@
-// Package tooltest runs seqd's commands for databases, such as seqd sync and seqd advance, on real servers. The TestMain of
-// a package that uses it must call seqdserver.Main.
+// Package tooltest runs seqd's commands for databases, such as seqd sync and seqd advance, on real servers. The
+// TestMain of a package that uses it must call seqdserver.Main.
 package tooltest
 
 import (

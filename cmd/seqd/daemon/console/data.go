@@ -76,12 +76,14 @@ type Sequence struct {
 	Left           float64 // Number of values left.
 	Used           float64 // Fraction of the values that is used, from 0 to 1.
 	PerSecond      float64
-	LimitedBy      string    // MAXVALUE, MINVALUE or a column.
-	Ends           time.Time // Predicted time of exhaustion, using the average rate of the last day; zero if there is no prediction.
-	Ending         bool      // The sequence has passed a warning threshold.
-	Cycle          bool      // The sequence has CYCLE, and wraps around before it overflows any column.
-	ByClock        bool      // The clock exhausts the sequence at the time Ends, regardless of the rate.
-	Ahead          float64   // Seconds by which the sequence is ahead of this node's clock; 0 if that is too little for a warning.
+	LimitedBy      string // MAXVALUE, MINVALUE or a column.
+	// Predicted time of exhaustion, using the average rate of the last day; zero if there is no prediction.
+	Ends    time.Time
+	Ending  bool // The sequence has passed a warning threshold.
+	Cycle   bool // The sequence has CYCLE, and wraps around before it overflows any column.
+	ByClock bool // The clock exhausts the sequence at the time Ends, regardless of the rate.
+	// Seconds by which the sequence is ahead of this node's clock; 0 if that is too little for a warning.
+	Ahead float64
 
 	Keys, Requests, KeyBytes int64
 	KeyLow                   bool   // A key is exhausted or has passed the warning threshold.

@@ -36,14 +36,18 @@ type nodeRow struct{ ID, Address, Role, State, Says, About string }
 
 type sequenceRow struct {
 	Name, Database, Last, Left, End, Rate, State string
-	Column                                       string // The column whose type limits the sequence; set only if there is a warning.
-	PercentLeft                                  string // Share of the values that is left, shown as a bar.
-	Ended                                        bool
-	Kind                                         string
-	Keys                                         string // Number and size of the keys and requests; "" if there are none.
-	KeysOnly                                     bool   // The sequence's own position is unused, so Left and PercentLeft are not shown.
-	Offline                                      string // How long the node can serve the sequence without a leader; "" without the option offline.
-	Notice, NoticeState                          string // A problem other than exhaustion; "" if there is none.
+	// The column whose type limits the sequence; set only if there is a warning.
+	Column      string
+	PercentLeft string // Share of the values that is left, shown as a bar.
+	Ended       bool
+	Kind        string
+	// Number and size of the keys and requests; "" if there are none.
+	Keys string
+	// The sequence's own position is unused, so Left and PercentLeft are not shown.
+	KeysOnly bool
+	// How long the node can serve the sequence without a leader; "" without the option offline.
+	Offline             string
+	Notice, NoticeState string // A problem other than exhaustion; "" if there is none.
 }
 
 type waitRow struct {

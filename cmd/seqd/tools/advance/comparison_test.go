@@ -79,8 +79,8 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 	return loads, c.Ahead, errors.Join(err, c.contradictions.first)
 }
 
-// TestGaplessAfterInterruptedRuns restores a random backup, and interrupts the loading at random points. Every document's
-// retry must then return its stored number, and all numbers together must have no gap.
+// TestGaplessAfterInterruptedRuns restores a random backup, and interrupts the loading at random points. Every
+// document's retry must then return its stored number, and all numbers together must have no gap.
 func TestGaplessAfterInterruptedRuns(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 0))

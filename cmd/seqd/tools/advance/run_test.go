@@ -215,7 +215,8 @@ func TestDeletedRequestsAreLoadedAgain(t *testing.T) {
 	l.want("SELECT nextval('s', '2', '2'), nextval('s', '3', '3')", "[[2 3]]")
 }
 
-// TestGapsBeforeTheFirstRequestAreHistory restores a key that was moved at the number 4, when only 1 and 3 had documents.
+// TestGapsBeforeTheFirstRequestAreHistory restores a key that was moved at the number 4, when only 1 and 3
+// had documents.
 func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
 	for name, c := range map[string]struct{ requests, documents, want string }{
 		"no request":      {"('s', 'other', 'e', 1)", "('x', NULL)", "[]"},

@@ -8,8 +8,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestStraysAfterRandomTables fills a random part of a range, with ordinary gaps. No such table has strays, until it gets a
-// placeholder after more than half of the range.
+// TestStraysAfterRandomTables fills a random part of a range, with ordinary gaps. No such table has strays, until it
+// gets a placeholder after more than half of the range.
 func TestStraysAfterRandomTables(t *testing.T) {
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 0))

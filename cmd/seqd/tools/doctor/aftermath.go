@@ -9,9 +9,9 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// One fault can hide another. An exhausted sequence cannot reach the IDs beyond its limit, and a sequence that is behind
-// has not yet reached a constraint. This file examines each sequence as its fix would leave it. It completes the fix where
-// it can, and otherwise says what will still be wrong.
+// One fault can hide another. An exhausted sequence cannot reach the IDs beyond its limit, and a sequence that is
+// behind has not yet reached a constraint. This file examines each sequence as its fix would leave it. It completes the
+// fix where it can, and otherwise says what will still be wrong.
 
 // movedPast returns a copy of s whose last value is the given one, unless s is already further.
 func movedPast(s *pginspect.Sequence, value int64) *pginspect.Sequence {

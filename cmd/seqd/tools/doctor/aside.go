@@ -59,7 +59,8 @@ func (f *Finding) distrust() {
 	switch {
 	case f.Kind == Denied && f.Risk == "":
 		f.Risk = fmt.Sprintf("the fix would let the role advance the sequence. Any role can name a sequence in a default, and the table's owner %s has no privilege on this one.", owner)
-	case f.Kind == Denied, f.Kind == Ends, f.Kind == Shared: // These fixes are risky, and do not move or give away the sequence.
+	case f.Kind == Denied, f.Kind == Ends, f.Kind == Shared:
+		// These fixes are risky, and do not move or give away the sequence.
 	case len(f.SQL) > 0:
 		f.SQL = nil
 		f.Risk = ""

@@ -21,16 +21,16 @@ const (
 	minWastefulCache = 5
 	// minClosedSessions is the number of runs that prove a waste. The runs of open sessions may still grow.
 	minClosedSessions = 5
-	// The newest IDs are examined, up to wasteRows of them. They come from at most wasteCaches more caches than there are
-	// open sessions, so that a table's old partitions are not read.
+	// The newest IDs are examined, up to wasteRows of them. They come from at most wasteCaches more caches than there
+	// are open sessions, so that a table's old partitions are not read.
 	wasteRows, wasteCaches = 5000, 50
 )
 
 // waste describes how sessions have used their recent caches. The zero value means that no waste is evident.
 type waste struct {
 	taken, stored float64 // numbers of values
-	// perInsert is the number of values that an insert has cost on average while the tables' statistics were collected. It
-	// is 0 unless it could matter for the date of exhaustion.
+	// perInsert is the number of values that an insert has cost on average while the tables' statistics were collected.
+	// It is 0 unless it could matter for the date of exhaustion.
 	perInsert float64
 }
 
@@ -130,7 +130,8 @@ func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 			continue
 		}
 
-		if taken := sequence.Distance(values[i], values[start]) / step(s); runs > 0 && taken%uint64(s.Cache) == 0 { // A long session takes several caches.
+		// A long session takes several caches.
+		if taken := sequence.Distance(values[i], values[start]) / step(s); runs > 0 && taken%uint64(s.Cache) == 0 {
 			if taken == uint64(s.Cache) {
 				caches++
 			}

@@ -73,8 +73,8 @@ func Paragraph(text string) string {
 }
 
 // Print writes the report in human-readable form. The SQL in it can be pasted into psql. By default it summarizes
-// repeated warnings, long lists, long fixes, and the notes that are neither advisory nor about exhaustion. If the argument
-// all is true, it lists every finding with its SQL. It never prints the script in Finding.Steps.
+// repeated warnings, long lists, long fixes, and the notes that are neither advisory nor about exhaustion. If the
+// argument all is true, it lists every finding with its SQL. It never prints the script in Finding.Steps.
 func (r *Report) Print(out io.Writer, all bool) error {
 	p := &printer{}
 	if r.Error != "" {

@@ -11,8 +11,9 @@ import (
 // acceptance holds the facts that decide whether the tables accept the next values. Tables are identified by OID.
 type acceptance struct {
 	constraints map[*pginspect.Column][]pginspect.Constraint
-	rerouted    map[uint32]bool // tables whose new rows may be changed or stored elsewhere, by a trigger, a rule or inheritance
-	unfinished  map[uint32]bool // partitioned tables that have no partitions, or lack a hash partition
+	// tables whose new rows may be changed or stored elsewhere, by a trigger, a rule or inheritance
+	rerouted   map[uint32]bool
+	unfinished map[uint32]bool // partitioned tables that have no partitions, or lack a hash partition
 }
 
 // readAcceptance sets facts.acceptance.
@@ -97,7 +98,8 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 	return found
 }
 
-// nextRejected returns the first value that c cannot store, whether the next inserts come from one session or from many.
+// nextRejected returns the first value that c cannot store, whether the next inserts come from one session
+// or from many.
 func nextRejected(s *pginspect.Sequence, c *pginspect.Column, constraints []pginspect.Constraint) rejection {
 	r := firstRejected(*s, c, constraints, 1)
 	if r.by == "" && s.Cache > 1 {

@@ -18,12 +18,13 @@ const (
 	restartShare = 0.01
 	// vacancyRows is the number of IDs that are read from each end of a sequence's range.
 	vacancyRows = 1000
-	// minRowBytes is the size of PostgreSQL's row header and line pointer, which bounds the rows in a table of a given size.
+	// minRowBytes is the size of PostgreSQL's row header and line pointer, which bounds the rows in a table of
+	// a given size.
 	minRowBytes = 28
 )
 
-// vacancy describes the unused values of a nearly exhausted sequence. The zero value means that its tables are not known
-// to be almost empty.
+// vacancy describes the unused values of a nearly exhausted sequence. The zero value means that its tables are not
+// known to be almost empty.
 type vacancy struct {
 	rows    string // how many IDs the tables hold, as in "only 12"
 	restart int64  // first value of the largest known range of unused values
@@ -106,7 +107,8 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 		consider(nil, nil)
 	}
 
-	total, fit := float64(sequence.Distance(from, limit)/step(s))+1, 0.0 // fit is the number of rows that could fit in the tables.
+	// fit is the number of rows that could fit in the tables.
+	total, fit := float64(sequence.Distance(from, limit)/step(s))+1, 0.0
 	for _, c := range s.Columns {
 		fit += float64(c.Table.Bytes / minRowBytes)
 	}
@@ -116,7 +118,8 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 		v.rows = "none"
 	case newest.complete && float64(len(newest.values)) <= sparseShare*total:
 		v.rows = fmt.Sprintf("only %d", len(newest.values))
-	case !newest.complete && fit >= vacancyRows && fit <= sparseShare*total: // A smaller figure means that the size is unknown.
+	case !newest.complete && fit >= vacancyRows && fit <= sparseShare*total:
+		// A smaller figure means that the size is unknown.
 		v.rows = fmt.Sprintf("less than %.0f%%", 100*sparseShare)
 	case float64(v.calls) > total/2:
 		v.rows = "less than half"
@@ -132,8 +135,8 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 }
 
 // unusedBetween returns the first value and the number of values that s can return between two stored IDs. A nil ID
-// stands for the end of the sequence's range. The values keep the offset of s, and a whole INCREMENT of distance from both
-// IDs, so that they also suit interleaved databases and pooled allocators.
+// stands for the end of the sequence's range. The values keep the offset of s, and a whole INCREMENT of distance from
+// both IDs, so that they also suit interleaved databases and pooled allocators.
 func unusedBetween(s *pginspect.Sequence, after, before *int64) (first int64, calls uint64) {
 	first, last := usedRange(s)
 	reserved := uint64(0)

@@ -169,7 +169,8 @@ func (a assignment) sql() pgsql.Text {
 		alter += pgsql.Format(" START %d RESTART", d.convert(a.next))
 	}
 
-	text, _, _ := pginspect.SplitComment(s.Comment) // member.decide has already rejected a comment that cannot be parsed.
+	// member.decide has already rejected a comment that cannot be parsed.
+	text, _, _ := pginspect.SplitComment(s.Comment)
 	return alter + ";\n" + pginspect.CommentSQL(s, text, a.note())
 }
 

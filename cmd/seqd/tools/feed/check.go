@@ -111,7 +111,8 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) []jo
 	}
 
 	for _, m := range members {
-		if m.pending() && m.need == needFirst { // A sequence that is already managed must get more values even if its table cannot be read.
+		// A sequence that is already managed must get more values even if its table cannot be read.
+		if m.pending() && m.need == needFirst {
 			m.problem = cmp.Or(inspections[m.db].unread(m), m.untrustedInReach())
 		}
 	}
@@ -170,8 +171,8 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 		m.problem = unread
 	case !m.group.exists && m.incomplete &&
 		!slices.ContainsFunc(m.group.members, func(other *member) bool { return other.db.fed }):
-		// A new table in a managed database does not wait, because it would return the same values everywhere meanwhile.
-		// When the unavailable database returns, it gets a block too, and any duplicates are reported.
+		// A new table in a managed database does not wait, because it would return the same values everywhere
+		// meanwhile. When the unavailable database returns, it gets a block too, and any duplicates are reported.
 		m.problem = errors.New("cannot assign the sequence its first range of values: another database is unavailable, so seqd feed cannot check which values that database has used")
 	}
 }

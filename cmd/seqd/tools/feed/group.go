@@ -166,7 +166,8 @@ func formGroups(members []*member, src *sourceState) []*group {
 // only if m may have returned values that were not assigned to it.
 func (g *group) duplicates(m *member) (found []string) {
 	mine := used(m)
-	if n := m.s.Note; n != nil { // Only the current block is checked, because no other database shared the earlier ones.
+	// Only the current block is checked, because no other database shared the earlier ones.
+	if n := m.s.Note; n != nil {
 		mine.first = g.direction.span(n.Block).first
 		if n.Server != "" && !n.Limits(m.s) { // The user widened the bounds, so check only the values past the block.
 			mine.first = min(g.direction.span(n.Block).last, mine.last) + 1

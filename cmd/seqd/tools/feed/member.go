@@ -149,7 +149,8 @@ func (m *member) wasRecreated(src *sourceState) bool {
 	}
 
 	return slices.ContainsFunc(m.group.records, func(r record) bool {
-		return r.belongsTo(m.db) && r.holder != m.db.server && covers(r) // In version 1 of the format, a holder has no OID.
+		// In version 1 of the format, a holder has no OID.
+		return r.belongsTo(m.db) && r.holder != m.db.server && covers(r)
 	})
 }
 

@@ -35,8 +35,8 @@ import (
 //
 // Describe and Stream, which run the user's own SQL, have other settings and no guard; see written.go.
 type Conn struct {
-	// IgnoreChecks lets a superuser's Batch read a table whose CHECK constraints call another role's code. Batch then turns
-	// constraint_exclusion off, which is the planner's only reason to evaluate them.
+	// IgnoreChecks lets a superuser's Batch read a table whose CHECK constraints call another role's code. Batch then
+	// turns constraint_exclusion off, which is the planner's only reason to evaluate them.
 	IgnoreChecks bool
 
 	conn   *pgx.Conn
@@ -62,8 +62,9 @@ func localSettings(lockTimeout time.Duration) pgsql.Text {
 		pgsql.SearchPath, max(lockTimeout.Milliseconds(), 1), (lockTimeout + statementTimeout).Milliseconds())
 }
 
-// readBatch returns a batch that starts a READ ONLY transaction. The isolation level is explicit, so that each statement
-// sees the current catalog whatever the database's default is. The argument "more" continues the list of localSettings.
+// readBatch returns a batch that starts a READ ONLY transaction. The isolation level is explicit, so that each
+// statement sees the current catalog whatever the database's default is. The argument "more" continues the list of
+// localSettings.
 func readBatch(lockTimeout time.Duration, more pgsql.Text) *pgx.Batch {
 	batch := &pgx.Batch{}
 	batch.Queue("BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY")

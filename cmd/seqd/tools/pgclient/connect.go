@@ -61,8 +61,8 @@ func connectWritable(ctx context.Context, p *conninfo.Params, adjust adjustment,
 	return connectPreferring(ctx, p, adjust, pgconn.ValidateConnectTargetSessionAttrsReadWrite, orReadOnly)
 }
 
-// connectPreferring uses validate unless the user has set target_session_attrs. If that rejects a host and finds no other,
-// orAny makes it accept the first one.
+// connectPreferring uses validate unless the user has set target_session_attrs. If that rejects a host and finds no
+// other, orAny makes it accept the first one.
 func connectPreferring(
 	ctx context.Context, p *conninfo.Params, adjust adjustment, validate pgconn.ValidateConnectFunc, orAny bool,
 ) (*Conn, error) {
@@ -208,8 +208,9 @@ func placeOf(shown connstring.Shown) string {
 	return shown.Database + " on " + net.JoinHostPort(shown.Host, shown.Port)
 }
 
-// Label returns the name of a database for metrics. It is like Where, but always names the first host, so that a failover
-// or an outage does not start a new time series. It is "" if dsn is invalid, or if its host may be part of a password.
+// Label returns the name of a database for metrics. It is like Where, but always names the first host, so that a
+// failover or an outage does not start a new time series. It is "" if dsn is invalid, or if its host may be part
+// of a password.
 func Label(dsn string) string {
 	p, err := parseDSN(dsn)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 // its qualified name, so a scan of the text finds all of them. The scan is meant for the SQL of seqd's own packages, in
 // which all other text is quoted.
 
-// sqlToken matches a comment, a literal, an identifier or a keyword, or the punctuation that gives a query its structure.
+// sqlToken matches a comment, a literal, an identifier or a keyword, or the punctuation that gives a query
+// its structure.
 var sqlToken = regexp.MustCompile(`(?s)--[^\n]*|E'(?:[^'\\]|\\.)*'|'[^']*'|(?:U&)?"(?:[^"]|"")*"|[\w$]+|[(),.;]`)
 
 // openingFunctions are the catalog functions that open every relation that a stored query mentions.

@@ -163,8 +163,8 @@ SELECT 1 / count(*) FROM pg_class WHERE oid = %d AND oid = to_regclass(%s) AND r
 // Advice is the last sentence of every UserCodeError, without its period.
 const Advice = "Connect as a role that is not a superuser; --print-grants ROLE prints the SQL that sets it up"
 
-// CutAdvice removes Advice from the end of a message, and reports whether it was there. A report with many such messages
-// prints the advice only once.
+// CutAdvice removes Advice from the end of a message, and reports whether it was there. A report with many such
+// messages prints the advice only once.
 func CutAdvice(message string) (string, bool) { return strings.CutSuffix(message, ". "+Advice) }
 
 // WatcherDSN returns a connection string for a role named watcher, quoted for a shell.

@@ -19,7 +19,8 @@ type Blocker struct {
 	Prepared    string        // identifier of a prepared transaction, as given to PREPARE TRANSACTION
 }
 
-// String describes b in one printable line, such as `process 4711 (role app, application "psql", transaction open for 5m0s)`.
+// String describes b in one printable line, such as `process 4711 (role app, application "psql", transaction
+// open for 5m0s)`.
 func (b Blocker) String() string {
 	name := fmt.Sprintf("process %d", b.PID)
 	if b.PID == 0 {

@@ -100,8 +100,8 @@ func (c *Conn) ReadOwnTables(
 	})
 }
 
-// UseSequence permits statements on a sequence until tx ends. It fails if the name refers to a view or a table. It takes
-// the same lock as nextval, so no other session can alter or replace the sequence.
+// UseSequence permits statements on a sequence until tx ends. It fails if the name refers to a view or a table. It
+// takes the same lock as nextval, so no other session can alter or replace the sequence.
 func (tx Tx) UseSequence(ctx context.Context, schema, name string) error {
 	err := tx.exec(ctx, pgsql.Format("SELECT pg_sequence_last_value(%s)", pgsql.Regclass(schema, name)))
 	if err != nil {

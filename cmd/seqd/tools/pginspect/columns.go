@@ -303,7 +303,8 @@ func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capa
 	}
 
 	t = builtinTypes[oid]
-	if t == Numeric && modifier >= 4 && (modifier-4)<<21 < 0 { // A negative scale rounds the values; see typmodCapacity.
+	// A negative scale rounds the values; see typmodCapacity.
+	if t == Numeric && modifier >= 4 && (modifier-4)<<21 < 0 {
 		return Other, 0
 	}
 	if t == Numeric || text {

@@ -291,8 +291,8 @@ var rangeBounds = regexp.MustCompile(`^FOR VALUES FROM ` + boundPattern + ` TO `
 // readPartitionRanges returns the range of each range partition in the first column of the partition key. A default
 // partition, or one whose bounds are not integers, accepts any value.
 //
-// If the key has more columns, a bound can divide the rows that have one value. That value counts for the partition that
-// begins there, so the last partition does not include its upper bound.
+// If the key has more columns, a bound can divide the rows that have one value. That value counts for the partition
+// that begins there, so the last partition does not include its upper bound.
 func readPartitionRanges(ctx context.Context, conn *pgclient.Conn) (partitionRanges, error) {
 	ranges := partitionRanges{}
 	var key columnKey

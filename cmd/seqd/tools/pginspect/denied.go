@@ -55,7 +55,8 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 	}
 
 	var byName []string
-	var seqs, tabs, rels []uint32 // Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
+	// Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
+	var seqs, tabs, rels []uint32
 	for u, c := range feeds {
 		for _, relation := range append(into[u.table], u.table) {
 			seqs = append(seqs, u.sequence)

@@ -18,9 +18,10 @@ type Formula struct {
 
 	Text           bool
 	Prefix, Suffix pgsql.Text // SQL expressions for the text before and after the number; "" if there is none
-	Length         int        // combined length of prefix and suffix in characters; -1 if it depends on the current time
-	PadWidth       int        // number of digits to which the number is zero-padded
-	MaxDigits      int        // maximum number of digits; 0 means unlimited
+	// Combined length of prefix and suffix in characters; -1 if it depends on the current time.
+	Length    int
+	PadWidth  int // number of digits to which the number is zero-padded
+	MaxDigits int // maximum number of digits; 0 means unlimited
 }
 
 // plain is the formula of a column that stores sequence values unchanged.
@@ -328,7 +329,8 @@ func called(f *parser.FuncCall) *part {
 
 	case name == "lpad" && len(args) == 3 && args[0].hasNextval && args[0].Prefix == "" && args[0].Suffix == "" &&
 		args[1].number != nil && args[2].text == "0":
-		args[0].Text, args[0].PadWidth, args[0].MaxDigits = true, int(*args[1].number), int(*args[1].number) // lpad truncates longer strings
+		// lpad truncates longer strings
+		args[0].Text, args[0].PadWidth, args[0].MaxDigits = true, int(*args[1].number), int(*args[1].number)
 		return args[0]
 
 	case name == "to_char" && len(args) == 2 && args[0].hasNextval && !args[0].Text:

@@ -49,16 +49,17 @@ func (l *Layout) Bounds(typeOID uint32, modifier int32, isText bool) (lowest, hi
 // Generator is a sequence whose values a column stores, or once stored.
 type Generator struct {
 	Sequence *Sequence
-	// Filled is a column whose inserts still use the sequence, or nil. If Direct is false, it is unrelated to the column in
-	// question, and can hold another numbering.
+	// Filled is a column whose inserts still use the sequence, or nil. If Direct is false, it is unrelated to the
+	// column in question, and can hold another numbering.
 	Filled *Column
 	Direct bool
 
 	formula *Formula
 }
 
-// Generators returns the sequences of a column. A sequence counts if the column owns it, has it in its default, references
-// one of its columns, or would give it its name. The name is all that remains after DROP DEFAULT and OWNED BY NONE.
+// Generators returns the sequences of a column. A sequence counts if the column owns it, has it in its default,
+// references one of its columns, or would give it its name. The name is all that remains after DROP DEFAULT and
+// OWNED BY NONE.
 func (l *Layout) Generators(schema, table, column string) []Generator {
 	var lineage []*relation
 	for r := l.tables[[2]string{schema, table}]; r != nil; r = r.parent {
@@ -102,10 +103,11 @@ func (g Generator) Stored(value int64) int64 { return g.formula.apply(value) }
 
 // Reach says how far a sequence has come.
 type Reach struct {
-	// Last is the furthest value that the sequence may have returned. If seqd feed manages it, that is the end of its block.
+	// Last is the furthest value that the sequence may have returned. If seqd feed manages it, that is the end
+	// of its block.
 	Last int64
-	// PoolEnd is the furthest ID that an application may have derived from Last. Hibernate's pooled-lo and EF Core's HiLo
-	// use all IDs before the sequence's next value.
+	// PoolEnd is the furthest ID that an application may have derived from Last. Hibernate's pooled-lo and EF Core's
+	// HiLo use all IDs before the sequence's next value.
 	PoolEnd int64
 }
 
@@ -146,8 +148,8 @@ func (l *Layout) Table(schema, name string) *Table {
 	return nil
 }
 
-// Relatives returns the tables that probably hold the same kind of rows as t: the members of its partition or inheritance
-// hierarchy, and of hierarchies with the same name in other schemas. The largest come first.
+// Relatives returns the tables that probably hold the same kind of rows as t: the members of its partition or
+// inheritance hierarchy, and of hierarchies with the same name in other schemas. The largest come first.
 func (l *Layout) Relatives(t *Table) []*Table {
 	root := t.relation
 	for root.parent != nil {

@@ -43,10 +43,12 @@ type Note struct {
 	Ends   int64  `json:"ends"`   // The limit of the sequence and its columns at the time when Block was assigned.
 	Server string `json:"server"` // Identity of the server and database to which Block was assigned.
 
-	Key      string `json:"key,omitempty"`      // The sequence's name when seqd feed began to manage it. It never changes.
-	Type     string `json:"type,omitempty"`     // Data type to which Min and Max refer.
-	Since    *int64 `json:"since,omitempty"`    // First value that the sequence can have returned.
-	Floor    *int64 `json:"floor,omitempty"`    // Furthest value that the sequence has used outside its assigned blocks.
+	// The sequence's name when seqd feed began to manage it. It never changes.
+	Key   string `json:"key,omitempty"`
+	Type  string `json:"type,omitempty"`  // Data type to which Min and Max refer.
+	Since *int64 `json:"since,omitempty"` // First value that the sequence can have returned.
+	// Furthest value that the sequence has used outside its assigned blocks.
+	Floor    *int64 `json:"floor,omitempty"`
 	Previous *Block `json:"previous,omitempty"` // The block of values that the sequence had previously.
 }
 

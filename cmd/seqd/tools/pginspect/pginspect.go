@@ -77,8 +77,8 @@ type Sequence struct {
 	Last   int64 // last_value: the last value returned or, if Called is false, the next one
 	Called bool
 	Read   bool // whether Last and Called were read successfully
-	// Generated reports whether Last is known to come from nextval, because log_cnt is positive. It is false after setval,
-	// ALTER SEQUENCE or a crash, and also after one call of nextval in 33.
+	// Generated reports whether Last is known to come from nextval, because log_cnt is positive. It is false after
+	// setval, ALTER SEQUENCE or a crash, and also after one call of nextval in 33.
 	Generated bool
 
 	Owner       pgsql.Text   // owning role, quoted for SQL
@@ -100,12 +100,13 @@ type Sequence struct {
 
 // Column is a table column that uses or owns a sequence, or that references such a column.
 type Column struct {
-	Table      *Table
-	Name       string
-	Number     int16
-	Type       Type
-	Identity   bool
-	Always     bool     // whether it is GENERATED ALWAYS AS IDENTITY, so that an ordinary INSERT cannot supply its value
+	Table    *Table
+	Name     string
+	Number   int16
+	Type     Type
+	Identity bool
+	// Whether it is GENERATED ALWAYS AS IDENTITY, so that an ordinary INSERT cannot supply its value.
+	Always     bool
 	Default    string   // default expression, if it uses the sequence
 	Domain     string   // if Default belongs to the column's domain, the name of that domain, quoted for SQL
 	ByName     bool     // whether the default names the sequence as text, which is looked up on every call

@@ -152,7 +152,8 @@ func (r *reader) readValueKinds(ctx context.Context) error {
 			s.Values = values
 		}
 	})
-	if pgclient.HasCode(err, "42501") { // insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
+	// insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
+	if pgclient.HasCode(err, "42501") {
 		return nil
 	}
 

@@ -106,8 +106,8 @@ func (r Rows) SetAside() (all []Aside) {
 	return all
 }
 
-// ReadRows returns the result of each search. It does not search the columns of a sequence with CYCLE. See ReadValuesAhead
-// for the argument unindexed and for tables that cannot be read.
+// ReadRows returns the result of each search. It does not search the columns of a sequence with CYCLE. See
+// ReadValuesAhead for the argument unindexed and for tables that cannot be read.
 //
 // In a database that is in use, a row may have been inserted after its sequence was read. Read the position again
 // before concluding that the sequence is behind.
@@ -142,7 +142,8 @@ func (db *Database) ReadRows(
 			if r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
 				firsts = append(firsts, q.span(false))
 				into = append(into, &r.Far)
-			} else if rest, err := db.ReadRows(ctx, conn, []RowSearch{q}, unindexed); err != nil { // No negative value is left.
+			} else if rest, err := db.ReadRows(ctx, conn, []RowSearch{q}, unindexed); err != nil {
+				// No negative value is left.
 				return nil, err
 			} else {
 				r.Far = rest[0].Far

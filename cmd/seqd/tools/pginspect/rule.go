@@ -15,8 +15,8 @@ import (
 //
 //   - Any role can name any sequence in a default. If the table's owner has no privilege on the sequence, the column is
 //     untrusted. Its values never advance the sequence, but the sequence must not return them either.
-//   - An untrusted column is a copy if its table has the columns of a trusted one, and only a superuser could insert the
-//     sequence's values into it. A copy is not read at all.
+//   - An untrusted column is a copy if its table has the columns of a trusted one, and only a superuser could insert
+//     the sequence's values into it. A copy is not read at all.
 //   - A column is retired if a wider one has replaced it. Its values count, but its type does not limit the sequence.
 //
 // A column that counts but cannot be searched is unverified; see unverified.go.

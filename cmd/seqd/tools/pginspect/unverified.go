@@ -52,8 +52,9 @@ func (c *Column) mayBeUnique() bool {
 	})
 }
 
-// MayRejectDuplicates reports whether an index of any kind can reject a row because of its value in c. Unlike Table.Unique,
-// it includes partial indexes, expressions, exclusion constraints, and indexes that only some partitions have.
+// MayRejectDuplicates reports whether an index of any kind can reject a row because of its value in c. Unlike
+// Table.Unique, it includes partial indexes, expressions, exclusion constraints, and indexes that only some
+// partitions have.
 func (c *Column) MayRejectDuplicates() bool {
 	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
 		unknown := slices.Contains(i.Columns, 0) && (len(i.inExpressions) == 0 || slices.Contains(i.inExpressions, 0))

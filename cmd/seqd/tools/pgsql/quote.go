@@ -35,8 +35,8 @@ var laterKeywords = map[string]bool{
 
 // byteEscapes is the first of the code points that represent invalid UTF-8 bytes in an identifier. SQL has no
 // escape for such a byte, so Identifier writes the byte b as the code point byteEscapes+b. That is a lone
-// surrogate, which no real name contains. UnescapeNonASCII converts it back to the byte. If a user pastes such an identifier,
-// the server rejects it.
+// surrogate, which no real name contains. UnescapeNonASCII converts it back to the byte. If a user pastes such an
+// identifier, the server rejects it.
 const byteEscapes = 0xdc00
 
 // Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape

@@ -14,7 +14,8 @@ import (
 //	seqd 0.1.0 ready: listening on 127.0.0.1:5433, data in ./seqd-data; try: psql -h 127.0.0.1 -p 5433 -U postgres
 var readyLine = regexp.MustCompile(`^seqd \S+ ready: listening on ([^\s,]+),`)
 
-// ReadyAddress returns the address for clients if a line of seqd's output says that the server is ready, and "" otherwise.
+// ReadyAddress returns the address for clients if a line of seqd's output says that the server is ready, and
+// "" otherwise.
 func ReadyAddress(line string) string {
 	if m := readyLine.FindStringSubmatch(line); m != nil {
 		return m[1]

@@ -96,8 +96,8 @@ func (p *pair) firstPoint() point {
 	return pointOf(p.target, first)
 }
 
-// leavesSeries reports whether the target would return values that the source's INCREMENT skips. Such values can belong to
-// other sites. If they belong to the pools of an allocator such as Hibernate's, the goal is after them.
+// leavesSeries reports whether the target would return values that the source's INCREMENT skips. Such values can belong
+// to other sites. If they belong to the pools of an allocator such as Hibernate's, the goal is after them.
 func (p *pair) leavesSeries() bool {
 	if !p.replaces() || p.cycles() || p.pooled || p.target.Note != nil {
 		return false
@@ -226,7 +226,8 @@ func (p *pair) shortage() string {
 		return ""
 	case by != nil:
 		return fmt.Sprintf("column %s on the target can store only %d more values; change the column's type", by, left)
-	case len(t.Columns) == 0 && !t.Later(s.Limit(nil), t.Limit(nil)): // No insert depends on it, and the source ends there too.
+	case len(t.Columns) == 0 && !t.Later(s.Limit(nil), t.Limit(nil)):
+		// No insert depends on it, and the source ends there too.
 		return ""
 	case t.Cycle:
 		return fmt.Sprintf("the sequence fills a unique column, and wraps around after %d more values%s", left, remedy)

@@ -86,8 +86,9 @@ func (p *pair) reject(why string, onSourceToo bool) {
 	}
 }
 
-// checkPrivileges looks for roles that can insert into a table of the target but cannot use its sequence. If a role cannot
-// insert on the source either, such as the role that applies the replicated rows, the application cannot depend on it.
+// checkPrivileges looks for roles that can insert into a table of the target but cannot use its sequence. If a role
+// cannot insert on the source either, such as the role that applies the replicated rows, the application cannot
+// depend on it.
 func checkPrivileges(ctx context.Context, source, target *database, pairs []*pair) error {
 	denied, err := target.ReadDenied(ctx, target.conn)
 	if err != nil || len(denied) == 0 {

@@ -62,7 +62,8 @@ func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration)
 	return db.wrap(db.retry(ctx, busy, time.Now().Add(wait)))
 }
 
-// retry moves each sequence in a separate transaction. If a sequence is locked, retry tries it again until the deadline.
+// retry moves each sequence in a separate transaction. If a sequence is locked, retry tries it again until
+// the deadline.
 //
 // A lock is not requested while its holder has been open for longer than maxLockTimeout. Such a request would probably
 // time out, and it would delay the application's inserts.

@@ -148,7 +148,8 @@ func dataAtRisk(n peer.NodeStatus) string {
 // fault is like Problem, but omits a risk to the member's data.
 func (v *View) fault(n peer.NodeStatus) (text string, serves bool) {
 	health := v.healthOf(n)
-	silent := n.Lag == nil && !health.HasLostCommits() // Such a node responds, but has no lag because it does not run Raft.
+	// Such a node responds, but has no lag because it does not run Raft.
+	silent := n.Lag == nil && !health.HasLostCommits()
 	switch {
 	case silent && n.AnsweredBy != "":
 		return fmt.Sprintf("is unreachable, because its address leads to node %q. If the two have swapped their addresses, restart both with their "+

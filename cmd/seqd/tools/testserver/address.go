@@ -47,7 +47,8 @@ var (
 	// semicolonKeyword distinguishes the syntax of Npgsql from that of libpq.
 	semicolonKeyword = regexp.MustCompile(`;[\w ]+=`)
 	quoted           = regexp.MustCompile(`'(?:\\.|[^'\\])*'`)
-	// These patterns match one keyword with its value: in libpq's syntax, in Npgsql's, and in the mixture of PDO and DBI.
+	// These patterns match one keyword with its value: in libpq's syntax, in Npgsql's, and in the mixture of
+	// PDO and DBI.
 	spacedPair    = regexp.MustCompile(`[^\s=]+\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
 	semicolonPair = regexp.MustCompile(`\w[\w ]*=\s*(?:"[^"]*"|'[^']*'|[^;])*`)
 	mixedPair     = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|[^\s;]*)`)
@@ -201,8 +202,9 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 	return prefix + strings.Join(append(place, all.kept()...), " "), all
 }
 
-// nameDatabase reports whether the parameters of a value are a connection string for PostgreSQL. A single keyword is not
-// enough, because it often means something else, and because PGHOST or PGPORT then still applies. A service is the exception.
+// nameDatabase reports whether the parameters of a value are a connection string for PostgreSQL. A single keyword is
+// not enough, because it often means something else, and because PGHOST or PGPORT then still applies. A service is
+// the exception.
 func (all parameters) nameDatabase(value string) bool {
 	switch {
 	case all.count("server") > 0 && !strings.Contains(value, "5432"): // Other products use this keyword too.

@@ -17,8 +17,8 @@ const maxDotenv = 1 << 20
 var assignment = regexp.MustCompile(
 	`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
 
-// readDotenv returns the variables in the files of a directory. If there are none, it searches the parents up to the root
-// of the repository, as some of the libraries do.
+// readDotenv returns the variables in the files of a directory. If there are none, it searches the parents up to the
+// root of the repository, as some of the libraries do.
 func readDotenv(dir string) (variables []variable) {
 	for _, name := range dotenvNames {
 		path := filepath.Join(dir, name)

@@ -45,8 +45,8 @@ func (set overrides) add(name, value string) {
 	}
 }
 
-// redirectInherited redirects the URLs and connection strings in the environment (rule 1). It returns the variables whose
-// URLs have references, as they do after a .env file was exported without a shell.
+// redirectInherited redirects the URLs and connection strings in the environment (rule 1). It returns the variables
+// whose URLs have references, as they do after a .env file was exported without a shell.
 func (s sources) redirectInherited(set overrides, to target) (names []string) {
 	for _, v := range s.inherited {
 		if !v.isAddress() || v.isLibpq() {
@@ -83,8 +83,8 @@ func (s sources) setStandard(set overrides, to target) {
 // serviceName names the empty service that replaces the one in a .env file.
 const serviceName = "seqd"
 
-// needsServiceFile reports whether the environment must name a file that defines serviceName. A service overrides libpq's
-// other variables, and only another service keeps the application from loading the one in its .env file.
+// needsServiceFile reports whether the environment must name a file that defines serviceName. A service overrides
+// libpq's other variables, and only another service keeps the application from loading the one in its .env file.
 func (s sources) needsServiceFile() bool { return has(s.dotenv, "PGSERVICE") }
 
 // redirectIncomplete overrides the incomplete addresses in the files (rule 2), and returns their variables. A complete
@@ -136,7 +136,8 @@ func (s sources) prefixes() (prefixes []string) {
 	}
 
 	if slices.ContainsFunc(parts, variable.namesDatabase) && !slices.ContainsFunc(parts, is(serverWords...)) {
-		prefixes = append(prefixes, commonPrefixes...) // The application has defaults, for variables whose names are unknown.
+		// The application has defaults, for variables whose names are unknown.
+		prefixes = append(prefixes, commonPrefixes...)
 	}
 
 	return slices.DeleteFunc(prefixes, func(prefix string) bool {
@@ -158,8 +159,8 @@ func (s sources) hasPartialAddress() bool {
 	return slices.ContainsFunc(s.dotenv, inFile) || slices.ContainsFunc(s.inherited, inherited)
 }
 
-// environment returns the command's environment. It lacks libpq's inherited variables, which could choose another server
-// or prevent the login.
+// environment returns the command's environment. It lacks libpq's inherited variables, which could choose another
+// server or prevent the login.
 func (s sources) environment(set overrides) (list []string) {
 	for _, v := range s.inherited {
 		if set[v.name] == "" && !v.isLibpq() {

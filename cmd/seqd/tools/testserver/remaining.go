@@ -115,7 +115,8 @@ func isLocal(name string) bool {
 	return slices.Contains([]string{host, "localhost", "::1", "0.0.0.0"}, name) || strings.HasPrefix(name, "/")
 }
 
-// isRealAddress reports whether a variable holds a URL or a connection string that does not lead to the temporary server.
+// isRealAddress reports whether a variable holds a URL or a connection string that does not lead to the
+// temporary server.
 func (s sources) isRealAddress(v variable, set overrides) bool {
 	return v.isAddress() && !s.borrowsPort(v.value, set)
 }

@@ -34,7 +34,8 @@ func catchSignals() *relay {
 
 // forward passes signals to the command until it has exited.
 func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
-	current := startWitness() // It is younger than the command, so it has received no signal that the command has missed.
+	// It is younger than the command, so it has received no signal that the command has missed.
+	current := startWitness()
 	defer func() { current.stop() }()
 
 	for {
@@ -51,8 +52,8 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 	}
 }
 
-// close restores the default handlers. If SIGINT has killed the command, it kills this process too, because a shell continues its
-// script after Ctrl-C unless its child dies from the signal.
+// close restores the default handlers. If SIGINT has killed the command, it kills this process too, because a shell
+// continues its script after Ctrl-C unless its child dies from the signal.
 func (r *relay) close() {
 	signal.Stop(r.caught)
 	if r.interrupted && slices.Contains(relayed, os.Signal(syscall.SIGINT)) {

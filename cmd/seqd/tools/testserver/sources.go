@@ -79,7 +79,8 @@ const (
 	maxExpanded = 1 << 16 // Number of bytes that the references in one value may add.
 )
 
-// expand replaces the references in a value by the values that the command sees. An unknown one is removed, as in a shell.
+// expand replaces the references in a value by the values that the command sees. An unknown one is removed,
+// as in a shell.
 func (s sources) expand(value string, set overrides) string {
 	added := 0
 	for depth := range maxNesting + 1 {

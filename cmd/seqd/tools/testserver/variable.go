@@ -9,8 +9,8 @@ import (
 // This file determines which part of an address a variable holds.
 
 var (
-	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
-	// PGCLUSTER belongs to Debian's wrapper for psql.
+	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the
+	// login. PGCLUSTER belongs to Debian's wrapper for psql.
 	connectionVariable = regexp.MustCompile(
 		`^PG(HOST\w*|PORT|DATABASE|USER\w*|PASS\w*|SERVICE\w*|SYSCONFDIR|CLUSTER|SSL\w*|GSS\w*|KRB\w*|` +
 			`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)

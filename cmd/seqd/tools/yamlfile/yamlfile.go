@@ -18,8 +18,8 @@ import (
 	"seqd/protocol/connstring"
 )
 
-// Parse returns the root of the only document in a text, which must be UTF-8. The result is nil if the document is empty.
-// The mistakes are those that only the caller's kind of file can have.
+// Parse returns the root of the only document in a text, which must be UTF-8. The result is nil if the document is
+// empty. The mistakes are those that only the caller's kind of file can have.
 func Parse(text []byte, mistakes ...Mistake) (*yaml.Node, error) {
 	if json.Valid(text) {
 		text = plainEscapes(text)
@@ -71,7 +71,8 @@ func (e *DuplicateError) Error() string {
 		e.Second.Line, connstring.Hide(e.Second.Value), e.First.Line)
 }
 
-// Pairs returns the entries of a mapping, followed by those that it inherits through the merge key << and does not override.
+// Pairs returns the entries of a mapping, followed by those that it inherits through the merge key << and does
+// not override.
 func Pairs(mapping *yaml.Node) ([]Pair, error) {
 	m := merger{keys: map[string]bool{}, visited: map[*yaml.Node]bool{}}
 	err := m.add(mapping)

@@ -72,7 +72,8 @@ func (f *Firewall) AppendEntries(
 ) error {
 	err := f.out(id)
 	if heartbeat := len(a.Entries) == 0 && a.PrevLogEntry == 0 && a.LeaderCommitIndex == 0; err == nil && !heartbeat {
-		err = f.Cuts.check("entries " + f.From + ">" + peer.NameOf(string(id))) // raft backs off replication after failures, but not heartbeats.
+		// raft backs off replication after failures, but not heartbeats.
+		err = f.Cuts.check("entries " + f.From + ">" + peer.NameOf(string(id)))
 	}
 	if err != nil {
 		return err

@@ -47,8 +47,8 @@ func (c *checkpoint) headerBlock() extent {
 	return extent{0, block}
 }
 
-// Checkpoint moves the file's entries to the body and begins a random generation, so that Open rejects every earlier copy
-// of the file. It does nothing if no file is open.
+// Checkpoint moves the file's entries to the body and begins a random generation, so that Open rejects every earlier
+// copy of the file. It does nothing if no file is open.
 func (l *Log) Checkpoint() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -64,7 +64,8 @@ func (l *Log) checkpointIf(needed bool) error {
 		return err
 	}
 
-	// The header may be only one generation ahead of the body, so a checkpoint that may have written it must finish first.
+	// The header may be only one generation ahead of the body, so a checkpoint that may have written it must
+	// finish first.
 	if c := l.checkpoint; c != nil && (c.step == storeGeneration || (c.step == writeHeader && l.sealed)) {
 		if err := l.finish(); err != nil || !c.header.continues() {
 			return err

@@ -12,8 +12,8 @@ import (
 	"seqd/cmd/e2e/harness/must"
 )
 
-// TestAppendsDoNotWaitForCheckpoints fills the file many times. Each append may only write its record and the header, and
-// sync once.
+// TestAppendsDoNotWaitForCheckpoints fills the file many times. Each append may only write its record and the header,
+// and sync once.
 func TestAppendsDoNotWaitForCheckpoints(t *testing.T) {
 	d, l, want := startedDivided(t, 0)
 	for i := uint64(2); i < 50; i++ {

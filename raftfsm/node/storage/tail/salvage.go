@@ -44,8 +44,8 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 		return l, false, err
 	}
 
-	// The header may be damaged or belong to another log, so the body's generation selects the records, in every layout.
-	// The body already has some of their entries after step 1 of a checkpoint.
+	// The header may be damaged or belong to another log, so the body's generation selects the records, in every
+	// layout. The body already has some of their entries after step 1 of a checkpoint.
 	l.header.generation = le.Uint64(stored)
 	for _, start := range []int{0, 1, limits.blocks / 2} {
 		for _, r := range (header{generation: l.header.generation, start: start}).regions(limits.blocks) {

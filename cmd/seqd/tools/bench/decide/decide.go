@@ -9,12 +9,12 @@
 //   - A size is too small if a larger size is more than 10% faster (MinGain).
 //   - A size is sufficient if no larger size is more than 25% faster (MaxGain). Larger sizes that are themselves too
 //     small are ignored, because another size is faster than they are.
-//   - A size is worthwhile if it is more than 10% faster than the smallest size. It is pointless if it is not, and is at
-//     most 25% faster: it would cost the order of the values and gain little.
+//   - A size is worthwhile if it is more than 10% faster than the smallest size. It is pointless if it is not, and is
+//     at most 25% faster: it would cost the order of the values and gain little.
 //   - The answer is the smallest measured size, if that size is sufficient. Otherwise it is the first size that is
 //     neither too small nor pointless, if that size is sufficient and worthwhile.
-//   - In all other cases a large gain is still open, and the result is inconclusive. The measurements may still bound the
-//     answer: it is at least that first size, and at most the next size that is sufficient.
+//   - In all other cases a large gain is still open, and the result is inconclusive. The measurements may still bound
+//     the answer: it is at least that first size, and at most the next size that is sufficient.
 //
 // If the true gain is between 10% and 25%, either answer is acceptable. With a single threshold, no number of rounds
 // could decide a gain that is close to it. A gain near the lower one, as is usual on PostgreSQL, is soon shown to be

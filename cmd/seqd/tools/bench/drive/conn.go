@@ -19,9 +19,10 @@ import (
 
 // conn is a client connection with its read buffer.
 type conn struct {
-	net  net.Conn
-	in   io.Reader // pgconn's reader for the connection, used for all reads because it may hold bytes that it has read ahead
-	buf  []byte    // buf[r:w] holds the bytes not yet parsed
+	net net.Conn
+	// pgconn's reader for the connection, used for all reads because it may hold bytes that it has read ahead
+	in   io.Reader
+	buf  []byte // buf[r:w] holds the bytes not yet parsed
 	r, w int
 }
 

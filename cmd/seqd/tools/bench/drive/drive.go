@@ -161,7 +161,8 @@ func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// Full reports whether the clients have inserted Load.RowsMax rows. They then send no statements until Emptied is called.
+// Full reports whether the clients have inserted Load.RowsMax rows. They then send no statements until
+// Emptied is called.
 func (f *Fleet) Full() bool { return f.load.Table != "" && f.rows.Load() >= f.load.RowsMax }
 
 // Emptied records that the caller has deleted the table's rows.

@@ -240,7 +240,8 @@ type Plan struct {
 	Rounds           int           // number of rounds; 0 means until the recommendation is clear
 	TimeLimit        time.Duration // time after which no new round starts; 0 means no limit
 	Duration, Warmup time.Duration
-	Kill             bool // whether each measurement ends by killing the server; applies only to servers that the benchmark started
+	// Whether each measurement ends by killing the server; applies only to servers that the benchmark started.
+	Kill bool
 }
 
 // Estimate returns the expected duration of the plan for the given workloads and number of servers under test. The

@@ -29,8 +29,9 @@ type Run struct {
 
 // Settings records the measurement parameters.
 type Settings struct {
-	Preset         string  `json:"preset,omitempty"`
-	Rounds         int     `json:"rounds"`           // number of rounds; some workloads may have been measured less often
+	Preset string `json:"preset,omitempty"`
+	// Number of rounds; some workloads may have been measured less often.
+	Rounds         int     `json:"rounds"`
 	SecondsPerCell float64 `json:"seconds_per_cell"` // duration of one measurement, excluding the warm-up
 	WarmupSeconds  float64 `json:"warmup_seconds"`   // duration of the warm-up before each measurement
 	// whether each measurement ended by killing the server; applies only to servers that the benchmark started
@@ -97,7 +98,8 @@ type Point struct {
 	Depth    int    `json:"depth"` // statements in flight per client; 1 unless pipelined
 	Batch    int    `json:"batch"` // values per statement
 	Session  string `json:"session"`
-	Every    int    `json:"every,omitempty"` // mean number of statements between reconnects or DISCARD ALLs; 0 if sessions stay open
+	// mean number of statements between reconnects or DISCARD ALLs; 0 if sessions stay open
+	Every int `json:"every,omitempty"`
 	// Insert reports whether each value becomes the primary key of a new row, instead of only being selected. It needs
 	// format 3.
 	Insert bool `json:"insert,omitempty"`

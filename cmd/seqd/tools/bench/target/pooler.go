@@ -76,7 +76,8 @@ func (t *Target) sharesSessions(ctx context.Context) (bool, error) {
 const probes = 10
 
 // managesStatements reports whether the pooler prepares statements wherever they are needed, as PgBouncer can since
-// version 1.21. It then renames them. The probe ends in a single Sync, so one session creates and removes the statement.
+// version 1.21. It then renames them. The probe ends in a single Sync, so one session creates and removes
+// the statement.
 func (t *Target) managesStatements(ctx context.Context) (bool, error) {
 	name := t.schema
 	pipeline := t.admin.StartPipeline(ctx)

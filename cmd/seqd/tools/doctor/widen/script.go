@@ -13,7 +13,8 @@ import (
 
 const (
 	// lockMilliseconds is how long one attempt waits for all of its locks together. It is less than the default
-	// deadlock_timeout, so that in a deadlock the script gives up before PostgreSQL aborts an application's transaction.
+	// deadlock_timeout, so that in a deadlock the script gives up before PostgreSQL aborts an application's
+	// transaction.
 	lockMilliseconds = 500
 	// batchPages is the number of table pages that one transaction of the backfill updates.
 	batchPages = 50
