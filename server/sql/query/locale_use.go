@@ -27,9 +27,14 @@ const (
 
 // LocaleUseOf returns how an expression over the columns of a table uses the locale.
 func LocaleUseOf(x parser.Expr, s Session, t *engine.Table) (use LocaleUse) {
-	if storable(x, s, t, true, kindCheck, func(_ *analyzer, e expr) error { use = localeUse(e, nil); return nil }) != nil {
+	err := storable(x, s, t, true, kindCheck, func(_ *analyzer, e expr) error {
+		use = localeUse(e, nil)
+		return nil
+	})
+	if err != nil {
 		return LocaleUnused
 	}
+
 	return use
 }
 

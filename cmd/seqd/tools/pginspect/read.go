@@ -221,9 +221,10 @@ WHERE datname = current_database()`).Scan(&seconds)
 		return err
 	}
 
+	const sql = "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables"
 	var table uint32
 	var inserts int64
-	return r.conn.Each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
+	return r.conn.Each(ctx, sql, []any{&table, &inserts}, func() {
 		for rel := r.relations[table]; rel != nil; rel = rel.parent {
 			if t := r.tables[rel.oid]; t != nil {
 				t.Inserts += inserts
