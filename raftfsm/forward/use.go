@@ -43,7 +43,7 @@ type reporter struct {
 	inDoubt bool         // An attempt to send the current report may have reached the leader.
 	// Position in the queue of unsent audit records, just after the last record that the current report includes.
 	queuedEnd uint64
-	// Together they identify the version of the statistics that this node last received from the leader.
+	// life and serial identify the version of the statistics that this node last received from the leader.
 	life, serial uint64
 }
 

@@ -22,7 +22,7 @@ import (
 // addSequence creates a sequence, in a range of its own if the server asks for that.
 func (s *executor) addSequence(n engine.NewSequence) error {
 	pool := s.IDs().PoolFor(n.Definition.Params, math.MaxInt64)
-	// The latter is due to RESTART.
+	// RESTART can make the position differ from START.
 	if pool == (idrange.Pool{}) || n.Definition.State.LastValue != n.Definition.Params.Start {
 		return s.Changes().CreateSequence(n)
 	}

@@ -263,12 +263,10 @@ func similarPattern(p, esc string) (Value, error) {
 	var b strings.Builder
 	b.WriteString("^(?:")
 
-	// depth is the nesting of brackets. members counts the characters of the bracket expression, except for
-	// a leading ^.
 	escaped := false
 	separators := 0
-	depth := 0
-	members := 0
+	depth := 0   // Nesting of brackets.
+	members := 0 // Characters in the bracket expression, except for a leading ^.
 	negatable := false
 	for _, r := range p {
 		switch {

@@ -113,11 +113,11 @@ func (c *class) fill(row []value) {
 	}
 
 	copy(row, []value{
-		// … reltablespace
+		// The next line ends with reltablespace.
 		oid(c.oid), text(c.name), oid(c.schema), oid(c.rowType), num(0), oid(c.owner), num(c.am), oid(file), num(0),
 		num(c.pages), float(c.tuples), num(0), num(0), flag(c.hasIndex), no,
 		char(byte(c.persistence)), char(c.kind), num(int64(c.columns)),
-		// … relispartition
+		// The next line ends with relispartition.
 		num(int64(c.checks)), flag(c.kind == 'v'), flag(c.hasTriggers), no, no, no, flag(true), char(c.identity), no,
 		num(0), num(c.frozen), num(c.multi), c.acl, c.options, null,
 	})

@@ -138,12 +138,11 @@ func (db *Database) ReadRows(
 		}
 
 		if q.belowZero() && r.Far == nil {
-			q.From = 0
+			q.From = 0 // No negative value is left.
 			if r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
 				firsts = append(firsts, q.span(false))
 				into = append(into, &r.Far)
 			} else if rest, err := db.ReadRows(ctx, conn, []RowSearch{q}, unindexed); err != nil {
-				// No negative value is left.
 				return nil, err
 			} else {
 				r.Far = rest[0].Far

@@ -26,7 +26,7 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 	readable := true
 	foreign := false
 	for _, r := range family {
-		locks = locks + 1 + r.indexes
+		locks += 1 + r.indexes
 		foreign = foreign || r.foreign
 		if !r.stored || (r.measured && r.bytes == 0) {
 			continue

@@ -148,7 +148,7 @@ func dataAtRisk(n peer.NodeStatus) string {
 // fault is like Problem, but omits a risk to the member's data.
 func (v *View) fault(n peer.NodeStatus) (text string, serves bool) {
 	health := v.healthOf(n)
-	// Such a node responds, but has no lag because it does not run Raft.
+	// A node that has lost commits responds, but has no lag because it does not run Raft.
 	silent := n.Lag == nil && !health.HasLostCommits()
 	switch {
 	case silent && n.AnsweredBy != "":

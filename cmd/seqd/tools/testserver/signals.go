@@ -34,7 +34,7 @@ func catchSignals() *relay {
 
 // forward passes signals to the command until it has exited.
 func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
-	// It is younger than the command, so it has received no signal that the command has missed.
+	// The witness is younger than the command, so it has received no signal that the command has missed.
 	current := startWitness()
 	defer func() { current.stop() }()
 
