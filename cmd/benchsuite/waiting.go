@@ -10,10 +10,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-const (
-	perEntryUnit = "values/entry"
-	entriesUnit  = "entries"
-)
+const perEntryUnit = "values/entry"
 
 // durable measures requests that must wait for the Raft log.
 func (s *suite) durable() error {
