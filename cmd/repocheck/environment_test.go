@@ -50,7 +50,7 @@ func dependencies(code map[string]map[string]bool, imports map[string]bool) map[
 
 // TestBuildsUseTheCallersEnvironment finds commands that would lack the caller's caches and proxies.
 func TestBuildsUseTheCallersEnvironment(t *testing.T) {
-	direct := regexp.MustCompile(`exec\.Command(\(|Context\([^,]+, )"(go|git)"`)
+	direct := regexp.MustCompile(`exec\.Command(\(|Context\([^,]+,)\s*"(go|git)"`)
 	goFiles(t, func(path string, source []byte) {
 		if strings.HasPrefix(path, "cmd/e2e/") && direct.Match(source) {
 			t.Errorf("%s: run go and git with testenv.Tool", path)
