@@ -34,7 +34,12 @@ func TestSequenceUsesExactlyItsMargin(t *testing.T) {
 
 func TestChangesFailAndRecover(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
-		s.start().populate().link.Down.Store(true)
+		// A node that has never reported its health counts as starting until the outage is in the Raft log.
+		if h := s.start().populate().Health(); !h.OK() {
+			t.Fatalf("before the outage: %+v", h)
+		}
+
+		s.link.Down.Store(true)
 		began := time.Now()
 		_, err := s.Sequence(plain).SetVal(t.Context(), 1, sequence.State{LastValue: 5000})
 		s.wantCode(err, sqlstate.StatementCompletionUnknown)
