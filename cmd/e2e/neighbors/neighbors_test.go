@@ -33,7 +33,10 @@ func TestCallsSucceedBesideNeighbor(t *testing.T) {
 
 	for _, l := range loads {
 		t.Run(l.name+"/standalone", func(t *testing.T) { callBeside(t, l, 1) })
-		t.Run(l.name+"/follower", func(t *testing.T) { callBeside(t, l, 3) })
+		t.Run(l.name+"/follower", func(t *testing.T) {
+			testskip.FullRun(t)
+			callBeside(t, l, 3)
+		})
 	}
 }
 
