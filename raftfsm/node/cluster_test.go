@@ -175,6 +175,8 @@ func (x *testCluster) newAddress() string {
 // id returns the ID that the node had when it last ran.
 func (m *testNode) id() string { return m.identity.Load().NodeID }
 
+// listen opens the cluster port. It must not write an existing address again, because tests read the address while
+// another goroutine opens the node.
 func (m *testNode) listen() {
 	m.cluster.t.Helper()
 	x := m.cluster
@@ -192,7 +194,8 @@ func (m *testNode) listen() {
 		m.cluster.t.Fatal(err)
 	}
 
-	m.port, m.addr, m.config.Peer = port, port.Addr(), port
+	m.port = port
+	m.config.Peer = port
 }
 
 func (m *testNode) start() {
