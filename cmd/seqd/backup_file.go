@@ -61,36 +61,44 @@ func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (summary st
 		return "", err
 	}
 
-	discard := func(cause error) error {
-		return file.Do(func() error { return errors.Join(cause, os.Remove(f.Name())) })
-	}
+	renamed := false
+	defer func() {
+		if !renamed {
+			err = errors.Join(err, file.Do(func() error { return os.Remove(f.Name()) }))
+		}
+	}()
 
 	h, summary, err := copyAndSync(in, f)
 	unlock := lockDir(dir)
 	defer unlock()
 
 	if err = errors.Join(err, f.Close()); err != nil {
-		return summary, discard(err)
+		return summary, err
 	}
 
 	// Another file may have appeared during the download. The check runs as the original user, because the owner
 	// of the directory may be unable to read an earlier backup of root.
 	if err := replaceable(file.Path); err != nil {
-		return summary, discard(err)
+		return summary, err
 	}
 
 	keep, what := nameToKeep(file.Path, h.Cluster)
 	return summary, file.Do(func() error {
 		if keep != "" {
 			if err := os.Rename(file.Path, keep); err != nil {
-				return errors.Join(err, os.Remove(f.Name()))
+				return err
 			}
 			fmt.Fprintf(errOut, "seqd: warning: %s held %s, which is kept as %s. The new backup is of cluster %s.\n"+
 				"Unless you have restored or replaced the cluster, it may have lost its data: stop the clients, and see docs/backup-and-recovery.md#restore-procedure.\n",
 				file.Path, what, keep, h.Cluster)
 		}
 
-		return renameDurably(f.Name(), file.Path)
+		if err := os.Rename(f.Name(), file.Path); err != nil {
+			return err
+		}
+
+		renamed = true
+		return syncDir(dir)
 	})
 }
 
@@ -103,14 +111,9 @@ func copyAndSync(in io.Reader, f *os.File) (codec.Header, string, error) {
 	return h, summary, f.Sync()
 }
 
-// renameDurably gives a temporary file its final name, and syncs the directory. If the rename fails, it removes the
-// file.
-func renameDurably(temporary, path string) error {
-	if err := os.Rename(temporary, path); err != nil {
-		return errors.Join(err, os.Remove(temporary))
-	}
-
-	dir, err := os.Open(filepath.Dir(path))
+// syncDir makes the renames in a directory durable.
+func syncDir(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
