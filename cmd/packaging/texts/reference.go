@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"seqd/cmd/seqd/config"
@@ -42,10 +43,13 @@ func Reference(root config.Command, metrics []Metric) string {
 	var b strings.Builder
 	b.WriteString(referenceHead + wrap(markdown(precedence), ""))
 
-	for _, c := range root.Commands {
-		referenceSection(&b, c)
+	serve := root.Commands[0]
+	referenceSection(&b, serve, config.Command{})
+
+	for _, c := range root.Commands[1:] {
+		referenceSection(&b, c, serve)
 		for _, x := range c.Commands {
-			referenceSection(&b, x)
+			referenceSection(&b, x, serve)
 		}
 	}
 
@@ -65,8 +69,8 @@ func Reference(root config.Command, metrics []Metric) string {
 	return b.String() + "\n" + limits
 }
 
-// referenceSection writes the section of one command.
-func referenceSection(b *strings.Builder, c config.Command) {
+// referenceSection writes the section of one command. It only names the flags that it shares with the command base.
+func referenceSection(b *strings.Builder, c, base config.Command) {
 	fmt.Fprintf(b, "\n### seqd %s\n", c.Name)
 	for paragraph := range strings.SplitSeq(c.Help+" "+c.Details, "\n\n") {
 		b.WriteString("\n" + wrap(markdown(paragraph), ""))
@@ -80,19 +84,29 @@ func referenceSection(b *strings.Builder, c config.Command) {
 		fmt.Fprintf(b, "- `<%s>`: %s\n", a.Name, markdown(a.Help))
 	}
 
+	var shared []string
 	group := ""
 	for _, f := range c.Flags {
+		name := "`" + f.Usage() + "`"
+		if f.HasOwnVariable() {
+			name += " (`" + f.Variable + "`)"
+		}
+
+		isSame := func(other config.Flag) bool { return other.Name == f.Name && other.Help == f.Help }
+		if slices.ContainsFunc(base.Flags, isSame) {
+			shared = append(shared, name)
+			continue
+		}
+
 		if f.Group != group {
 			group = f.Group
 			fmt.Fprintf(b, "\n**%s**\n\n", strings.TrimSuffix(group, ":"))
 		}
+		fmt.Fprintf(b, "- %s: %s\n", name, markdown(f.Help))
+	}
 
-		variable := ""
-		if f.HasOwnVariable() {
-			variable = " (`" + f.Variable + "`)"
-		}
-
-		fmt.Fprintf(b, "- `%s`%s: %s\n", f.Usage(), variable, markdown(f.Help))
+	if shared != nil {
+		fmt.Fprintf(b, "- %s: As for [seqd %s](#seqd-%[2]s).\n", strings.Join(shared, ", "), base.Name)
 	}
 }
 
