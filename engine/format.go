@@ -69,7 +69,7 @@ const (
 	//   - In the stored result of a request, the offline leases that the request must wait for.
 	OfflineFormat = 9
 
-	// SuspensionFormat adds:
+	// SuspensionFormat (release 0.5.0) adds:
 	//   - Suspended sequences. Every node enforces SuspensionMarker, which older releases only preserve.
 	//   - Commits and chunks that raise or clear the offset of new keys.
 	//   - Rows that end with their keys in unique indexes that call user-defined functions (see tuple.Keys).
@@ -97,7 +97,7 @@ const (
 	// not archived. Commits and snapshots store transaction IDs (see Contents.LastTransaction).
 	ChecksFormat = 12
 
-	// KeptKeysFormat adds:
+	// KeptKeysFormat (release 0.8.0) adds:
 	//   - The marker of Tx.SetKeptKeys. An older release would reject the commit that writes it.
 	//   - Stored SQL that calls seqd.ended_leases or seqd.free.
 	//   - In snapshots, counters.Set.Stale. Nothing sets it in an earlier format, so all nodes agree on it.
