@@ -8,6 +8,8 @@
 //   - A prepared statement switches to a temporary sequence that is created later with the same name.
 //   - A sequence that a transaction has altered stays locked until the transaction ends, even after ROLLBACK TO
 //     SAVEPOINT.
+//   - Two concurrent CREATE SEQUENCE IF NOT EXISTS both succeed.
+//   - REVOKE on a sequence takes effect at the next call, even in an open transaction.
 //   - Rows that are equal under ORDER BY can come in another order.
 //   - A cursor that moves backward returns stored rows, and never calls nextval again. After two million column values,
 //     it can only move forward.
@@ -21,7 +23,12 @@
 //
 //   - Indexes exist only in memory, and each is built when a query first needs it. They serve equality, ranges,
 //     LIKE 'prefix%', min, max and ORDER BY with LIMIT. Queries never use an index that calls a user-defined function.
-//   - An oversized index row is accepted if its size comes from jsonb, an array or a user-defined function.
+//   - An oversized index row is accepted if its size comes from jsonb, an array or a user-defined function, or if
+//     PostgreSQL might compress it.
+//   - A cast to an enum label that the same transaction has added is accepted if no row needs it.
+//   - At REPEATABLE READ and SERIALIZABLE, a transaction that converts or fills a column sees the table's newest rows
+//     afterward. If another transaction does so, and the affected rows were also updated, a reader can get their old
+//     values instead of 40001.
 //   - If an expression of an index fails for a row that seqd has accepted with a warning, queries scan the table.
 //   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege.
 //     The function of a unique index also finds names in its own schema and in public, if the session's search
@@ -36,7 +43,8 @@
 //   - A named NOT NULL constraint is missing from pg_constraint, and dumps omit its name. Catalogs and dumps show a
 //     virtual generated column as STORED.
 //   - Several grantors of one role membership share one entry. Of the predefined roles of PostgreSQL 16 to 18, only
-//     pg_maintain has privileges. GRANT ALL does not include MAINTAIN.
+//     pg_maintain has privileges. GRANT ALL does not include MAINTAIN. Dumps omit that privilege, and the INHERIT
+//     and SET options of role memberships.
 //   - The columns ctid and xmin both contain a row number, which changes when the row is updated.
 //   - REPLICA IDENTITY is ignored, and so are the operator classes of pg_trgm.
 //   - Case conversion lacks ICU's special cases, such as ß to SS.
@@ -75,7 +83,7 @@
 //   - After a leader has crashed, its successor grants no new advisory locks for up to eight seconds, so that their
 //     holders can reacquire them.
 //   - If a client closes its connection, its running statement is canceled.
-//   - EXPLAIN omits filter conditions and sort keys.
+//   - EXPLAIN omits filter conditions and sort keys, and shows every table scan as a Seq Scan, even with an index.
 //   - EXPLAIN (VERBOSE, FORMAT JSON) lists all null-extended columns under a top-level left join, for Rust's sqlx.
 //   - pg_rewrite.ev_action contains only the origin of each column of a user's view, which PostgREST and postgres-meta
 //     read.
