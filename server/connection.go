@@ -21,7 +21,7 @@ import (
 type connection struct {
 	*Server
 	conn    *wire.Conn
-	client  *Client       // nil until the client is authenticated
+	client  *Client       // nil until the client is authenticated and registered
 	session Session       // nil until the session has started
 	ended   chan struct{} // closed when the connection ends; may be nil
 	again   func()        // the method value c.serve, cached to avoid allocating a closure for each request
@@ -67,7 +67,7 @@ func (c *connection) suspend() bool {
 func (c *connection) begin(l *login) (err error) {
 	defer c.recoverPanic(c.conn, &err)
 
-	c.client, err = c.handshake(l)
+	err = c.handshake(l)
 	if c.client == nil || err != nil {
 		return err
 	}

@@ -8,37 +8,41 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// handshake reads the startup packets, authenticates the client and registers it. If the connection carried a
-// CancelRequest, handshake processes it and returns no client.
-func (s *Server) handshake(l *login) (*Client, error) {
-	client, err := s.identify(l)
-	if cause := s.pending.remove(l); cause != nil {
-		return nil, cause
-	}
+// handshake reads the startup packets, authenticates the client and registers it. It sets c.client at that point, so
+// that finish unregisters the client even after an error or a panic. After a CancelRequest, c.client stays nil.
+func (c *connection) handshake(l *login) error {
+	client, err := c.identify(l)
 	if client == nil || err != nil {
-		return nil, err
+		return err
 	}
 
-	if s.cfg.Classify != nil {
-		client.class = s.cfg.Classify(client)
+	if c.cfg.Classify != nil {
+		client.class = c.cfg.Classify(client)
 	}
 
-	sessions, err := s.registry.add(client)
+	sessions, err := c.registry.add(client)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	c.client = client
+
+	c.conn.Send(&pgproto3.AuthenticationOk{})
+	if err := c.cfg.Authenticator.Admit(client, sessions); err != nil {
+		return &refusal{err}
 	}
 
-	l.conn.Send(&pgproto3.AuthenticationOk{})
-	if err := s.cfg.Authenticator.Admit(client, sessions); err != nil {
-		s.registry.remove(client)
-		return nil, &refusal{err}
-	}
-
-	return client, nil
+	return nil
 }
 
-// identify reads the startup packets and runs the Authenticator.
-func (s *Server) identify(l *login) (*Client, error) {
+// identify reads the startup packets and runs the Authenticator. The connection is no longer pending afterward, even
+// after a panic. If it was evicted, that error replaces any other result.
+func (s *Server) identify(l *login) (client *Client, err error) {
+	defer func() {
+		if cause := s.pending.remove(l); cause != nil {
+			client, err = nil, cause
+		}
+	}()
+
 	if err := l.conn.SetReadDeadline(l.deadline); err != nil {
 		return nil, err
 	}
@@ -58,7 +62,7 @@ func (s *Server) identify(l *login) (*Client, error) {
 	}
 
 	s.pending.markWaiting(l)
-	client := newClient(l.conn, startup)
+	client = newClient(l.conn, startup)
 	if err := s.authenticate(l, client); err != nil {
 		return nil, err
 	}
@@ -120,7 +124,8 @@ const (
 )
 
 // acquireSlot waits until the client may perform an expensive login step. It then resets the read deadline to a
-// full AuthTimeout. The connection cannot be evicted during the wait or during the step.
+// full AuthTimeout. The connection cannot be evicted during the wait or during the step. After an error, the client
+// holds no slot.
 func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration) (done func(), err error) {
 	l.conn.HandOff()
 	s.pending.markBusy(l)
@@ -144,5 +149,10 @@ func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration
 		slot.release()
 		s.pending.markWaiting(l)
 	}
-	return done, l.conn.SetReadDeadline(time.Now().Add(s.cfg.AuthTimeout))
+	if err := l.conn.SetReadDeadline(time.Now().Add(s.cfg.AuthTimeout)); err != nil {
+		done()
+		return nil, err
+	}
+
+	return done, nil
 }
