@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/sdnotify"
+	"seqd/protocol/conninfo"
+	"seqd/protocol/connstring"
 	"seqd/protocol/dbname"
 	"seqd/protocol/logsink"
 	"seqd/protocol/phrase"
@@ -89,8 +92,17 @@ func psql(cfg *config.Serve, listeners server.Listeners) string {
 
 	command := fmt.Sprintf("psql -h %s -p %s -U %s", host, port, phrase.ShellName(cfg.SuperuserName()))
 	if cfg.Database != "" || cfg.Superuser != "" {
-		command += " -d " + phrase.ShellName(cmp.Or(cfg.Database, dbname.Default))
+		command += " -d " + phrase.ShellName(databaseArgument(cmp.Or(cfg.Database, dbname.Default)))
 	}
 
 	return command
+}
+
+// databaseArgument returns the value of psql's -d that selects a database. psql would take a name that contains "=", or
+// that looks like a URL, for a connection string.
+func databaseArgument(name string) string {
+	if strings.Contains(name, "=") || connstring.SplitURL(name) != nil {
+		return "dbname=" + conninfo.Quote(name)
+	}
+	return name
 }
