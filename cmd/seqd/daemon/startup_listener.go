@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -66,23 +65,21 @@ func (l *startupListener) waitForOthers(what string) {
 }
 
 // close disconnects the remaining clients and releases the listeners for the real server.
-func (l *startupListener) close() error {
+func (l *startupListener) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	l.closed = true
 	if l.server == nil {
-		return nil
+		return
 	}
 
 	_ = l.server.Close() // These clients have no sessions, so nothing is lost.
 	l.served.Wait()
-	errs := make([]error, len(l.listeners))
-	for i, listener := range l.listeners {
-		errs[i] = setDeadline(listener, time.Time{})
+	for _, listener := range l.listeners {
+		// This fails only if the listener is closed. The real server then stops with that error.
+		_ = setDeadline(listener, time.Time{})
 	}
-
-	return errors.Join(errs...)
 }
 
 // Authenticate implements server.Authenticator.

@@ -55,10 +55,8 @@ func TestStartupListener(t *testing.T) {
 		!strings.HasSuffix(refusal.Message, "starting up: it looks for b") {
 		t.Errorf("got %v, want 57P03 (cannot_connect_now) with the startup status", err)
 	}
-	if err := l.close(); err != nil {
-		t.Fatal(err)
-	}
 
+	l.close()
 	l.open("too late")
 	accepted := make(chan error, 1)
 	go func() {
