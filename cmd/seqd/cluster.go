@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/status"
@@ -159,41 +160,33 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 // printSkipped prints the result of "seqd cluster skip": how far the sequences were advanced, and which sequences
 // are now exhausted.
 func printSkipped(out io.Writer, r peer.SkipReply) error {
-	_, err := fmt.Fprintf(out, "%s advanced by %s, in addition to any values that were reserved but not used\n",
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s advanced by %s, in addition to any values that were reserved but not used\n",
 		phrase.Count(r.Sequences, "sequence"), phrase.Count(r.Steps, "value"))
-	if err != nil {
-		return err
-	}
 
 	if r.Offline > 0 {
-		_, err := fmt.Fprintf(out,
+		fmt.Fprintf(&b,
 			"%s with the label option offline= advanced further, to skip the values that nodes may have cached\n",
 			phrase.Count(r.Offline, "sequence"))
-		if err != nil {
-			return err
-		}
 	}
 
 	if r.Keys > 0 {
-		_, err := fmt.Fprintf(out, "%s advanced by %s, with %d now exhausted; new keys are not affected\n",
+		fmt.Fprintf(&b, "%s advanced by %s, with %d now exhausted; new keys are not affected\n",
 			phrase.Count(r.Keys, "key"), phrase.Count(r.Steps, "value"), r.KeysAtLimit)
-		if err != nil {
-			return err
-		}
 	}
 
 	if r.AtLimits > 0 {
-		_, err = fmt.Fprintf(out,
-			"this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
+		fmt.Fprintf(&b, "this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
 			phrase.Count(r.AtLimits, "sequence"))
 		for _, name := range r.AtLimit {
-			_, err = fmt.Fprintf(out, "  %s\n", name)
+			fmt.Fprintf(&b, "  %s\n", name)
 		}
 		if more := r.AtLimits - len(r.AtLimit); more > 0 {
-			_, err = fmt.Fprintf(out, "  … and %d more\n", more)
+			fmt.Fprintf(&b, "  … and %d more\n", more)
 		}
 	}
 
+	_, err := io.WriteString(out, b.String())
 	return err
 }
 
