@@ -21,6 +21,7 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 	"seqd/protocol/logsink"
 	"seqd/protocol/loopback"
+	"seqd/protocol/phrase"
 )
 
 // trialNodes is the number of nodes that the command "seqd trial" starts.
@@ -91,7 +92,7 @@ func trialInstructions(ctx context.Context, self string, port int, console strin
 		fmt.Fprintf(&b, "  %s in a browser\n", console)
 	}
 
-	fmt.Fprintf(&b, "  %s cluster status --node 127.0.0.1:%d\n\n", self, trialPeerPort(port, 0))
+	fmt.Fprintf(&b, "  %s cluster status --node 127.0.0.1:%d\n\n", phrase.ShellPath(self), trialPeerPort(port, 0))
 	return b.String()
 }
 
