@@ -33,9 +33,7 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"DROP DATABASE postgres":                                                     "55006",
 		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
 	} {
-		backend := newMemory()
-		answersIn(t, backend, NewDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
-		answers := answersIn(t, backend, NewDirectory(), "postgres", strings.Split(statements, "; ")...)
+		answers := answersIn(t, renamedBackend(t), NewDirectory(), "postgres", strings.Split(statements, "; ")...)
 
 		got := strings.Join(answers, "\n")
 		last := answers[len(answers)-2] // ReadyForQuery follows it.
@@ -46,12 +44,54 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 	}
 }
 
+func TestQualifiedNamesAcceptBothNames(t *testing.T) {
+	statements := []string{
+		"CREATE SEQUENCE DB.public.s",
+		"CREATE TYPE DB.public.e AS ENUM ('a')",
+		"CREATE TABLE DB.public.t (id int DEFAULT nextval('DB.public.s'), e DB.public.e)",
+		"CREATE FUNCTION DB.public.f() RETURNS int RETURN 1",
+		"INSERT INTO DB.public.t DEFAULT VALUES",
+		"CREATE VIEW DB.public.v AS SELECT DB.public.t.id, DB.public.f(), DB.pg_catalog.abs(1) FROM DB.public.t",
+		"TABLE DB.public.v",
+		"SELECT nextval('DB.public.s')",
+		"SELECT 'DB.public.t'::regclass, 'DB.public.e'::regtype, 'DB.public.f'::regproc",
+		"REINDEX DATABASE DB",
+		"DROP TABLE DB.public.t CASCADE",
+	}
+
+	for _, c := range []struct {
+		login, qualifier string
+		errors           int
+	}{
+		{"seqd_run", "postgres", 0},
+		{"seqd_run", "seqd_run", 0},
+		{"postgres", "postgres", 0},
+		{"postgres", "seqd_run", 0},
+		{"template1", "postgres", len(statements)},
+		{"seqd_run", "template1", len(statements)},
+	} {
+		var script []string
+		for _, sql := range statements {
+			script = append(script, strings.ReplaceAll(sql, "DB", c.qualifier))
+		}
+
+		got := strings.Join(answersIn(t, renamedBackend(t), NewDirectory(), c.login, script...), "\n")
+		if strings.Count(got, "ERROR") != c.errors {
+			t.Errorf("%+v: got\n%s", c, got)
+		}
+	}
+}
+
+// renamedBackend returns a backend whose default database has the name that seqd run gives it.
+func renamedBackend(t *testing.T) Backend {
+	backend := newMemory()
+	answersIn(t, backend, NewDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+	return backend
+}
+
 func TestSessionLearnsThatItStaysBehind(t *testing.T) {
 	for database, want := range map[string]bool{"seqd_run": true, "postgres": false, "template1": false} {
-		backend := newMemory()
-		answersIn(t, backend, NewDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
-
-		got := strings.Join(answersIn(t, backend, NewDirectory(), database, "CREATE DATABASE seqd_run"), "\n")
+		got := strings.Join(answersIn(t, renamedBackend(t), NewDirectory(), database, "CREATE DATABASE seqd_run"), "\n")
 		if strings.Contains(got, "is now named") != want {
 			t.Errorf("a session in %s got:\n%s", database, got)
 		}

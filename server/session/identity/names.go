@@ -22,6 +22,10 @@ func (id *Identity) CheckDatabaseName(name parser.RangeVar) error {
 	if name.Catalog == "" || name.Catalog == id.databaseName {
 		return nil
 	}
+	if db := id.db(); db != nil && namespace.NamesDatabase(name.Catalog, db) {
+		return nil
+	}
+
 	return namespace.ErrOtherDatabase(`"` + name.Catalog + "." + name.Schema + "." + name.Name + `"`)
 }
 

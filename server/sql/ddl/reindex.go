@@ -47,7 +47,7 @@ func (s *executor) reindex(r *parser.ReindexStmt) (string, error) {
 	switch {
 	case r.Kind == "system" && r.Concurrently:
 		return "", errReindexSystem()
-	case r.Name.Name != "" && r.Name.Name != db.Name:
+	case r.Name.Name != "" && !namespace.NamesDatabase(r.Name.Name, db):
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "can only reindex the currently open database")
 	}
 

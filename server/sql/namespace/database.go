@@ -22,3 +22,8 @@ func FindDatabase(c *engine.Catalog, name string) (*engine.Database, bool) {
 func IsRenamedDefault(db *engine.Database) bool {
 	return db.Name == dbname.Run && db.OID == engine.PostgresDatabase
 }
+
+// NamesDatabase reports whether the first part of a name such as postgres.public.t refers to db.
+func NamesDatabase(name string, db *engine.Database) bool {
+	return name == db.Name || (name == dbname.Default && IsRenamedDefault(db))
+}

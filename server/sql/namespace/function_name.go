@@ -123,7 +123,7 @@ func schemasOfName(s Session, names []string) ([]engine.OID, error) {
 	case len(names) > 3:
 		return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s",
 			strings.Join(names, "."))
-	case len(names) == 3 && names[0] != s.Database().Name:
+	case len(names) == 3 && !NamesDatabase(names[0], s.Database()):
 		return nil, ErrOtherDatabase(strings.Join(names, "."))
 	}
 

@@ -126,7 +126,7 @@ func splitRelationName(s Session, names []string) (schema, name string, err erro
 	if err != nil {
 		return "", "", err
 	}
-	if len(names) == 3 && r.Catalog != s.Database().Name {
+	if len(names) == 3 && !NamesDatabase(r.Catalog, s.Database()) {
 		return "", "", ErrOtherDatabase(`"` + strings.Join(names, ".") + `"`)
 	}
 

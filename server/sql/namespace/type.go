@@ -110,7 +110,7 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 
 	names := t.Names
 	if len(names) == 3 {
-		if names[0] != s.Database().Name {
+		if !NamesDatabase(names[0], s.Database()) {
 			return nil, ErrOtherDatabase(strings.Join(names, ".")).At(int(t.Pos))
 		}
 		names = names[1:]

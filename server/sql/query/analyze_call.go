@@ -301,7 +301,7 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 		return s.noFunction(c, inputs)
 
 	case 3:
-		if c.Name[0] != s.a.s.Database().Name {
+		if !namespace.NamesDatabase(c.Name[0], s.a.s.Database()) {
 			return namespace.ErrOtherDatabase(strings.Join(c.Name, ".")).At(int(c.Pos))
 		}
 		d := *c

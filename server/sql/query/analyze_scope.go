@@ -466,7 +466,8 @@ func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 		return s.qualified(fields[0], fields[1], fields[2], c.Pos)
 
 	case 4:
-		if v := s.a.viewing(); fields[0] != s.a.s.Database().Name && (v == nil || v.bound.Recording) {
+		v := s.a.viewing()
+		if !namespace.NamesDatabase(fields[0], s.a.s.Database()) && (v == nil || v.bound.Recording) {
 			return nil, namespace.ErrOtherDatabase(strings.Join(fields, ".")).At(int(c.Pos))
 		}
 		return s.qualified(fields[1], fields[2], fields[3], c.Pos)

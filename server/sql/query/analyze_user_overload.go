@@ -42,7 +42,7 @@ func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overlo
 	db := s.a.s.Database()
 	name := c.Name[len(c.Name)-1]
 	if db.FunctionsNamed(engine.InvalidOID, name) == nil || len(c.Name) > 3 ||
-		(len(c.Name) == 3 && c.Name[0] != db.Name) {
+		(len(c.Name) == 3 && !namespace.NamesDatabase(c.Name[0], db)) {
 		return nil, nil
 	}
 

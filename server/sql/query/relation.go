@@ -276,7 +276,7 @@ func (s *scope) lookupRelation(n *parser.RangeVar) (Relation, *builtin.Relation,
 }
 
 func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation, error) {
-	if n.Catalog != "" && n.Catalog != se.Database().Name {
+	if n.Catalog != "" && !namespace.NamesDatabase(n.Catalog, se.Database()) {
 		return nil, nil, namespace.ErrOtherDatabase(`"` + n.Catalog + "." + n.Schema + "." + n.Name + `"`).
 			At(int(n.Pos))
 	}
