@@ -15,7 +15,6 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"SELECT pg_database_size('postgres'), has_database_privilege('postgres', 'CREATE')": "",
 		"CREATE DATABASE seqd_run ENCODING 'UTF8' TEMPLATE template0":                       "",
 		"CREATE TABLE t (); DROP DATABASE seqd_run; CREATE DATABASE seqd_run":               "",
-		"CREATE DATABASE postgres":                                      "",
 		"CREATE DATABASE seqd_run; ALTER DATABASE seqd_run RENAME TO a": "",
 		"CREATE TEMP TABLE t (); CREATE DATABASE seqd_run":              "",
 		"CREATE ROLE r CREATEDB; SET ROLE r; DROP DATABASE seqd_run":    "",
@@ -30,6 +29,7 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"DROP DATABASE seqd_run; CREATE DATABASE seqd_run; CREATE DATABASE seqd_run": "42P04",
 		"DROP DATABASE seqd_run; DROP DATABASE seqd_run":                             "3D000",
 		"ALTER DATABASE seqd_run IS_TEMPLATE true; DROP DATABASE seqd_run":           "42809",
+		"CREATE DATABASE postgres":                                                   "42P04",
 		"DROP DATABASE postgres":                                                     "55006",
 		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
 	} {
@@ -78,6 +78,24 @@ func TestQualifiedNamesAcceptBothNames(t *testing.T) {
 		got := strings.Join(answersIn(t, renamedBackend(t), NewDirectory(), c.login, script...), "\n")
 		if strings.Count(got, "ERROR") != c.errors {
 			t.Errorf("%+v: got\n%s", c, got)
+		}
+	}
+}
+
+func TestSessionAppearsUnderItsLoginName(t *testing.T) {
+	const query = `SELECT current_database(), current_catalog,
+		(SELECT datname FROM pg_stat_activity WHERE pid = pg_backend_pid()),
+		(SELECT string_agg(datname, ' ') FROM pg_stat_database WHERE numbackends > 0),
+		(SELECT datname FROM pg_database WHERE oid = (SELECT database FROM pg_locks WHERE locktype = 'advisory')),
+		(SELECT count(DISTINCT oid) FROM pg_database),
+		(SELECT count(*) FROM pg_database WHERE datname = 'postgres'),
+		(SELECT count(*) FROM pg_database WHERE datname = 'seqd_run')`
+
+	for _, login := range []string{"postgres", "seqd_run", "template1"} {
+		answers := answersIn(t, renamedBackend(t), NewDirectory(), login, "SELECT pg_advisory_lock(1)", query)
+		want := strings.Repeat(` "`+login+`"`, 5) + ` "4" "1" "1"`
+		if got := strings.Join(answers, "\n"); !strings.Contains(got, want) {
+			t.Errorf("got %s, want%s", got, want)
 		}
 	}
 }

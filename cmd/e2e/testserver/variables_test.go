@@ -49,6 +49,11 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		`-c '\! $PSQL -Xq -c "CREATE DATABASE c TEMPLATE $DB_NAME" -c "DROP DATABASE $DB_NAME (FORCE)"' ` +
 		`-c "SELECT count(*) FROM pg_database WHERE datname = 'c'"`
 
+	// Terminating the sessions of the tests' database spares the session in "postgres" that does it.
+	terminate := `export PSQL=` + pgserver.Program(t, "psql") + ` SQL="SELECT pg_terminate_backend(pid) ` +
+		`FROM pg_stat_activity WHERE datname = '$DB_NAME'"; ` +
+		`$PSQL -Xq -c '\! $PSQL -XAtq -d postgres -c "$SQL" -c "SELECT 1"'`
+
 	chosen := []string{"--database", "app"}
 	for what, c := range testskip.NamedCases(t, []string{"renamed", "own database"}, map[string]struct {
 		project
@@ -65,6 +70,7 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 			script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
 		"new default": {project{init: "\\c template1\nDROP DATABASE postgres; CREATE DATABASE postgres;",
 			script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
+		"terminated": {project{script: terminate}, "t 1"},
 		"open session": {project{script: besideSession}, "1 1"},
 		"recreated": {project{init: schema, script: `q postgres "DROP DATABASE $DB_NAME"; ` + create + all},
 			"1 2 3"},

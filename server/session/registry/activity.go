@@ -78,6 +78,7 @@ func (e *Entry) Row() query.Activity {
 		VirtualID:     e.virtualID,
 		TransactionID: e.xid,
 		Text:          e.text,
+		Guest:         e.guest,
 	}
 	if e.state != stateActive { // PostgreSQL shows this wait event for idle sessions.
 		row.WaitType = "Client"

@@ -10,6 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/syscat"
 )
 
 // createDatabase executes CREATE DATABASE. The new database has all the objects of its template, and every sequence
@@ -72,12 +73,7 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	existing, taken := namespace.FindDatabase(s.Catalog(), c.Name)
-	// The client has not found the old name of the default database in pg_database.
-	if taken && existing.Name != c.Name {
-		s.Notice(sqlstate.Noticef(sqlstate.DuplicateDatabase, "database \"%s\" already exists, skipping", c.Name))
-		return tag, nil
-	}
-	if taken && !s.isPlaceholder(existing) {
+	if taken && (existing.Name != c.Name || !s.isPlaceholder(existing)) {
 		return "", engine.ErrExists(engine.ClassDatabase, c.Name)
 	}
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {
@@ -277,7 +273,7 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 		return "", err
 	}
 
-	if d.Name == db.Name && namespace.IsRenamedDefault(db) && !db.IsTemplate {
+	if d.Name == db.Name && syscat.IsRenamedDefault(db) && !db.IsTemplate {
 		return tag, s.dropRenamedDefault(db, d.Force)
 	}
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {

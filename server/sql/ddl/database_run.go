@@ -7,7 +7,7 @@ import (
 	"seqd/engine"
 	"seqd/protocol/dbname"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/namespace"
+	"seqd/server/sql/syscat"
 )
 
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
@@ -41,7 +41,7 @@ func (s *executor) freeRunName(db *engine.Database) error {
 // error keeps what --init has set up.
 func (s *executor) isPlaceholder(db *engine.Database) bool {
 	c := s.Catalog()
-	if !namespace.IsRenamedDefault(db) || db.Owner != engine.BootstrapSuperuser || db.ACL != nil {
+	if !syscat.IsRenamedDefault(db) || db.Owner != engine.BootstrapSuperuser || db.ACL != nil {
 		return false
 	}
 

@@ -115,6 +115,8 @@ type Activity struct {
 	TransactionID uint64
 	Text          string // Text of the latest statement.
 	TLS           *TLS   // nil if the connection does not use TLS.
+	// Guest is the result of ServerSession.IsGuest.
+	Guest bool `json:",omitempty"`
 }
 
 // TLS is a row of pg_stat_ssl.

@@ -10,6 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/syscat"
 )
 
 func init() {
@@ -261,6 +262,7 @@ func activity(s Session, c *Call, args []Value) (Set, error) {
 	var rows [][]Value
 	for _, a := range list {
 		if args[0].IsNull() || int32(args[0].Int()) == a.PID {
+			a.Database = syscat.SessionDatabase(s, a.Database, a.Guest)
 			row := activityRow(a)
 			if !sees(s, a.Role) {
 				hide(row)

@@ -118,6 +118,8 @@ type ServerSession interface {
 	// SystemUser returns the authentication method and the authenticated identity, separated by a colon. It
 	// returns "" if the client did not have to authenticate.
 	SystemUser() string
+	// IsGuest reports whether the client has asked for the renamed default database by its old name.
+	IsGuest() bool
 	// Random returns the session's pseudorandom number generator.
 	Random() *Random
 	BackendPID() int32

@@ -10,6 +10,7 @@ import (
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/syscat"
 )
 
 func init() {
@@ -21,7 +22,7 @@ func init() {
 		"current_schema":  func(s Session, _ *Call, _ []Value) (Value, error) { return currentSchema(s) },
 		"current_schemas": currentSchemas,
 		"current_database": func(s Session, _ *Call, _ []Value) (Value, error) {
-			return pgtypes.NewText(s.Database().Name), nil
+			return pgtypes.NewText(syscat.CurrentDatabaseName(s)), nil
 		},
 		"current_user": func(s Session, _ *Call, _ []Value) (Value, error) {
 			return pgtypes.NewText(s.CurrentUser()), nil
@@ -265,7 +266,7 @@ func SQLValue(s Session, name string, precision int32) (Value, error) {
 		}
 		return Value{}, nil
 	case "current_catalog":
-		return pgtypes.NewText(s.Database().Name), nil
+		return pgtypes.NewText(syscat.CurrentDatabaseName(s)), nil
 	case "current_schema":
 		return currentSchema(s)
 	}

@@ -8,6 +8,7 @@ import (
 	"seqd/server/sql/builtin"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/syscat"
 )
 
 func init() {
@@ -158,7 +159,7 @@ func backendPID(s Session, _ *Call, a []Value) (Value, error) {
 func backendCount(s Session, _ *Call, a []Value) (Value, error) {
 	n := int64(0)
 	for _, x := range s.Host().Activity() {
-		if uint32(x.Database) == a[0].OID() {
+		if uint32(syscat.SessionDatabase(s, x.Database, x.Guest)) == a[0].OID() {
 			n++
 		}
 	}

@@ -278,6 +278,7 @@ func (f *fakeSession) TransactionTime() int64                        { return 1_
 func (f *fakeSession) StatementTime() int64                          { return 1_700_000_000_223_456 }
 func (f *fakeSession) ClockTime() int64                              { return 1_700_000_000_323_456 }
 func (f *fakeSession) SystemUser() string                            { return "" }
+func (f *fakeSession) IsGuest() bool                                 { return false }
 func (f *fakeSession) Random() *function.Random                      { return &function.Random{} }
 func (f *fakeSession) RequireFormat(uint64) error                    { return nil }
 func (f *fakeSession) Sleep(float64) error                           { return nil }

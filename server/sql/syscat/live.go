@@ -153,12 +153,10 @@ var lives = map[string]live{
 			},
 		},
 	},
-	"pg_database": {rows: func(env Env) Rows { return databases(env, collect(env.Catalog().Databases)) }, by: finder{
-		"oid": func(env Env, key value) Rows {
-			return databases(env, found(env.Catalog().DatabaseByOID(keyOID(key))))
-		},
-		"datname": func(env Env, key value) Rows { return databases(env, found(env.Catalog().Database(key.Text()))) },
-	}},
+	"pg_database": {
+		rows: func(env Env) Rows { return databases(env, collect(env.Catalog().Databases)) },
+		by:   finder{"oid": databaseByOID, "datname": databaseByName},
+	},
 	"pg_db_role_setting": {rows: func(env Env) Rows { return each(collect(env.Catalog().Settings), settingRow) }},
 	"pg_shdescription":   {rows: func(env Env) Rows { return each(collect(env.Catalog().Comments), sharedCommentRow) }},
 	"pg_shseclabel": {rows: func(env Env) Rows {

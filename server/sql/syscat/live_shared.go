@@ -101,19 +101,6 @@ func memberRow(row []value, m *engine.Membership) {
 	copy(row, []value{oid(m.Role), oid(m.Member), oid(m.Grantor), flag(m.Admin)})
 }
 
-// utf8 is the encoding's number, PG_UTF8.
-const utf8 = 6
-
-func databases(env Env, list []*engine.Database) Rows {
-	return each(list, func(row []value, d *engine.Database) {
-		copy(row, []value{
-			oid(d.OID), text(d.Name), oid(d.Owner), num(utf8), char('c'), flag(d.IsTemplate), flag(d.AllowConnections),
-			num(int64(d.ConnectionLimit)), num(717), num(1), num(defaultTablespace),
-			text(cmp.Or(d.Collate, "C")), text(cmp.Or(d.Ctype, "C")), null, null, ACL(env.Catalog(), d.ACL),
-		})
-	})
-}
-
 func settingRow(row []value, s *engine.Setting) {
 	var list []value
 	for _, p := range s.Config {
