@@ -2,6 +2,7 @@ package session
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,11 +21,6 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"CREATE ROLE r CREATEDB; SET ROLE r; DROP DATABASE seqd_run":    "",
 
 		"CREATE DATABASE seqd_run; CREATE DATABASE seqd_run":                         "42P04",
-		"CREATE EXTENSION pgcrypto; CREATE DATABASE seqd_run":                        "42P04",
-		"GRANT ALL ON SCHEMA public TO PUBLIC; CREATE DATABASE seqd_run":             "42P04",
-		"GRANT ALL ON DATABASE postgres TO PUBLIC; CREATE DATABASE seqd_run":         "42P04",
-		"ALTER DATABASE postgres SET a.b = 1; CREATE DATABASE seqd_run":              "42P04",
-		"CREATE TABLE t (); CREATE DATABASE seqd_run":                                "42P04",
 		"CREATE DATABASE seqd_run LC_CTYPE 'C.UTF-8'; CREATE DATABASE seqd_run":      "42P04",
 		"DROP DATABASE seqd_run; CREATE DATABASE seqd_run; CREATE DATABASE seqd_run": "42P04",
 		"DROP DATABASE seqd_run; DROP DATABASE seqd_run":                             "3D000",
@@ -40,6 +36,43 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		problems := strings.Count(got, "ERROR") + strings.Count(got, "WARNING")
 		if problems != min(len(code), 1) || !strings.Contains(last, code) {
 			t.Errorf("%s\ngot %q, want %q", statements, answers, code)
+		}
+	}
+}
+
+func TestCreatingRunDatabaseKeepsItsContents(t *testing.T) {
+	const (
+		table   = "CREATE TABLE t (); "
+		create  = "CREATE DATABASE seqd_run"
+		kept    = "NOTICE 00000 database \"seqd_run\" keeps its contents"
+		refused = "ERROR 42P04 database \"seqd_run\" already exists"
+	)
+
+	for statements, want := range map[string][]string{
+		create:                                 nil,
+		table + create:                         {kept},
+		table + create + "; " + create:         {kept, refused},
+		table + create + " TEMPLATE postgres":  nil,
+		table + create + " TEMPLATE template0": {kept},
+		table + create + " OWNER postgres":     {kept},
+
+		"CREATE EXTENSION pgcrypto; " + create:                {kept},
+		"GRANT ALL ON SCHEMA public TO PUBLIC; " + create:     {kept},
+		"GRANT ALL ON DATABASE postgres TO PUBLIC; " + create: {kept},
+		"ALTER DATABASE postgres SET a.b = 1; " + create:      {kept},
+
+		table + create + " LC_CTYPE 'C.UTF-8'; " + create:               {refused, kept},
+		table + create + " IS_TEMPLATE true":                            {refused},
+		table + "CREATE ROLE r; " + create + " OWNER r":                 {refused},
+		table + "CREATE ROLE r CREATEDB; SET ROLE r; " + create:         {refused},
+		table + "CREATE DATABASE a TEMPLATE postgres; " + create + " TEMPLATE a": {refused},
+	} {
+		answers := answersIn(t, renamedBackend(t), NewDirectory(), "postgres", strings.Split(statements, "; ")...)
+		got := slices.DeleteFunc(answers, func(answer string) bool {
+			return !strings.HasPrefix(answer, "NOTICE") && !strings.HasPrefix(answer, "ERROR")
+		})
+		if !slices.Equal(got, want) {
+			t.Errorf("%s\ngot %q, want %q", statements, got, want)
 		}
 	}
 }

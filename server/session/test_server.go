@@ -131,3 +131,9 @@ func (s *Session) droppingOwnDatabase(name string) {
 			"hint", "pass --database NAME, and let the tests use that database")
 	}
 }
+
+// ClaimRunDatabase implements ddl.Session.
+func (x ddlSession) ClaimRunDatabase() bool { return x.s.session.claimRunDatabase() }
+
+// claimRunDatabase implements sessionHooks.
+func (s *Session) claimRunDatabase() bool { return !s.directory.runClaimed.Swap(true) }

@@ -65,6 +65,7 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		"created":            {project{script: create + all}, "1 2 3"},
 		"old name":           {project{script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
 		"created by workers": {project{script: `for i in 1 2 3 4; do q '' "CREATE DATABASE $DB_NAME" && echo won & done; wait`}, "won"},
+		"created after init": {project{init: schema, script: `q postgres "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
 		"dropped":            {project{script: `q '' "DROP DATABASE $DB_NAME"; ` + name + `q '' 'SELECT 1'`}, "1"},
 		"from a template": {project{init: "\\c template1\nCREATE SEQUENCE s;",
 			script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},

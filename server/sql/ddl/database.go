@@ -73,7 +73,7 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	existing, taken := namespace.FindDatabase(s.Catalog(), c.Name)
-	if taken && (existing.Name != c.Name || !s.isPlaceholder(existing)) {
+	if taken && (existing.Name != c.Name || !syscat.IsRenamedDefault(existing)) {
 		return "", engine.ErrExists(engine.ClassDatabase, c.Name)
 	}
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {
@@ -86,6 +86,10 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	s.setLocale(&info, source, options)
+	if taken && source.OID != existing.OID && !s.isPlaceholder(existing) {
+		return tag, s.keepRenamedDefault(existing, &info, source)
+	}
+
 	if info.OID, err = s.NewOID(engine.Permanent); err != nil {
 		return "", err
 	}

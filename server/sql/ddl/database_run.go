@@ -7,7 +7,6 @@ import (
 	"seqd/engine"
 	"seqd/protocol/dbname"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/syscat"
 )
 
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
@@ -36,24 +35,39 @@ func (s *executor) freeRunName(db *engine.Database) error {
 	return s.ClientError(err)
 }
 
-// isPlaceholder reports whether db is the renamed default database, with its initial objects, privileges and settings.
-// CREATE DATABASE can then take its name. Otherwise the statement fails as usual, so that a command that ignores this
-// error keeps what --init has set up.
-func (s *executor) isPlaceholder(db *engine.Database) bool {
-	c := s.Catalog()
-	if !syscat.IsRenamedDefault(db) || db.Owner != engine.BootstrapSuperuser || db.ACL != nil {
-		return false
+// keepRenamedDefault answers a CREATE DATABASE that would hide what --init or the tests have set up. Some commands need
+// the statement to succeed, and others ignore its error and need the contents. The first such statement therefore
+// succeeds without an effect, unless it asks for something that db lacks.
+func (s *executor) keepRenamedDefault(db *engine.Database, want *engine.DatabaseInfo, template *engine.Database) error {
+	sameLocale := want.Collate == db.Collate && want.Ctype == db.Ctype
+	ordinary := want.AllowConnections && want.ConnectionLimit < 0 && !want.IsTemplate
+	fits := sameLocale && ordinary && s.Authority().Owns(want.Owner, db.Owner) && s.hasInitialObjects(template)
+	if !fits || !s.ClaimRunDatabase() {
+		return engine.ErrExists(engine.ClassDatabase, db.Name)
 	}
 
-	for setting := range c.Settings {
+	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "database \"%s\" keeps its contents", db.Name).
+		WithHint("To get an empty database, drop it first."))
+	return nil
+}
+
+// isPlaceholder reports whether the renamed default database has its initial objects, privileges and settings.
+// CREATE DATABASE can then take its name.
+func (s *executor) isPlaceholder(db *engine.Database) bool {
+	for setting := range s.Catalog().Settings {
 		if setting.Database == db.OID {
 			return false
 		}
 	}
 
+	return db.Owner == engine.BootstrapSuperuser && db.ACL == nil && s.hasInitialObjects(db)
+}
+
+// hasInitialObjects reports whether the permanent objects of db equal those of template0.
+func (s *executor) hasInitialObjects(db *engine.Database) bool {
 	isTemporary := func(o engine.Object) bool { return engine.IsTemporary(o.Key().OID) }
 	objects := slices.DeleteFunc(slices.Collect(db.Objects), isTemporary)
 
-	empty, ok := c.DatabaseByOID(engine.Template0Database)
+	empty, ok := s.Catalog().DatabaseByOID(engine.Template0Database)
 	return ok && reflect.DeepEqual(objects, slices.Collect(empty.Objects))
 }

@@ -189,6 +189,8 @@ type Databases interface {
 	ProposeDropDatabase(c *engine.DropDatabase) error
 	// ProposeRenameDatabase replicates a database's new name, outside the transaction, and waits for the result.
 	ProposeRenameDatabase(database engine.OID, name string) error
+	// ClaimRunDatabase returns true for the first call on this server. See executor.keepRenamedDefault.
+	ClaimRunDatabase() bool
 	// CheckDatabaseNotInUse waits briefly for the other sessions of this node to leave a database, and
 	// fails if any remain. format is the error message, with %s for name.
 	CheckDatabaseNotInUse(database engine.OID, format, name string) error
