@@ -157,6 +157,27 @@ func TestCreatedRunDatabaseIsOrdinary(t *testing.T) {
 	}
 }
 
+func TestOnlyTestServerDropsOpenRunDatabase(t *testing.T) {
+	for _, c := range []struct {
+		testServer     bool
+		database, want string
+	}{
+		{true, "seqd_run", "CommandComplete DROP DATABASE"},
+		{true, "app", "55006"},
+		{false, "seqd_run", "55006"},
+	} {
+		backend := newMemory()
+		directory := NewDirectory()
+		directory.TestServer = c.testServer
+		answersIn(t, backend, directory, "postgres", "CREATE DATABASE "+c.database)
+
+		answers := answersIn(t, backend, directory, c.database, "CREATE TEMP TABLE t ()", "DROP DATABASE "+c.database)
+		if got := strings.Join(answers, "\n"); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got\n%s", c, got)
+		}
+	}
+}
+
 // answersIn runs statements in a new session of the given database.
 func answersIn(t *testing.T, backend Backend, directory *Directory, database string, statements ...string) []string {
 	c := &script{waits: true}

@@ -120,16 +120,20 @@ func (e evaluator) UseLabel(enum *engine.Type, label *engine.Label) error {
 	return e.Tolerate(err)
 }
 
-// DroppingOwnDatabase implements ddl.Session.
-func (x ddlSession) DroppingOwnDatabase(name string) { x.s.session.droppingOwnDatabase(name) }
+// MayDropOwnDatabase implements ddl.Session.
+func (x ddlSession) MayDropOwnDatabase(name string) bool { return x.s.session.mayDropOwnDatabase(name) }
 
-// droppingOwnDatabase implements sessionHooks. Frameworks recreate their test database from a session in "postgres",
-// which fails if that is the test database. They often hide the server's hint, so the remedy goes to the server log.
-func (s *Session) droppingOwnDatabase(name string) {
+// mayDropOwnDatabase implements sessionHooks. Tests that create dbname.Run through DATABASE_URL also drop it that way,
+// although the URL then leads into it. The session closes at its next statement.
+func (s *Session) mayDropOwnDatabase(name string) bool {
+	// Frameworks recreate their test database from a session in "postgres", which fails if that is the test database.
+	// They often hide the server's hint, so the remedy goes to the server log.
 	if s.directory.TestServer && name == dbname.Default {
 		s.log.Warn("a client tried to recreate the default database",
 			"hint", "pass --database NAME, and let the tests use that database")
 	}
+
+	return s.directory.TestServer && name == dbname.Run
 }
 
 // ClaimRunDatabase implements ddl.Session.

@@ -67,6 +67,8 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		"created by workers": {project{script: `for i in 1 2 3 4; do q '' "CREATE DATABASE $DB_NAME" && echo won & done; wait`}, "won"},
 		"created after init": {project{init: schema, script: `q postgres "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
 		"dropped":            {project{script: `q '' "DROP DATABASE $DB_NAME"; ` + name + `q '' 'SELECT 1'`}, "1"},
+		"dropped from inside": {project{script: `for i in 1 2; do ` + create + all + `q '' "DROP DATABASE $DB_NAME"; done`},
+			"1 2 3 1 2 3"},
 		"from a template": {project{init: "\\c template1\nCREATE SEQUENCE s;",
 			script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
 		"new default": {project{init: "\\c template1\nDROP DATABASE postgres; CREATE DATABASE postgres;",

@@ -287,8 +287,7 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 	switch {
 	case db.IsTemplate:
 		return "", sqlstate.New(sqlstate.WrongObjectType, "cannot drop a template database")
-	case db.OID == s.DatabaseOID():
-		s.DroppingOwnDatabase(d.Name)
+	case db.OID == s.DatabaseOID() && !s.MayDropOwnDatabase(d.Name):
 		return "", sqlstate.New(sqlstate.ObjectInUse, "cannot drop the currently open database")
 	case d.Force:
 		s.TerminateOthers(db.OID) // CheckDatabaseNotInUse waits for them to close.

@@ -41,8 +41,8 @@ type Catalog interface {
 	EnumCreated(enum engine.OID)
 	// LabelAdded is called after ALTER TYPE … ADD VALUE.
 	LabelAdded(enum, label engine.OID)
-	// DroppingOwnDatabase is called before DROP DATABASE fails because the session is connected to that database.
-	DroppingOwnDatabase(name string)
+	// MayDropOwnDatabase reports whether DROP DATABASE may drop the database to which the session is connected.
+	MayDropOwnDatabase(name string) bool
 	// IDs returns the server's value of --ids.
 	IDs() idrange.Mode
 	// Evaluator returns the session as package query needs it to resolve types and to evaluate
