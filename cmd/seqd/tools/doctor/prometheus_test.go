@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
 
@@ -31,5 +33,26 @@ func TestLabelSurvivesFailover(t *testing.T) {
 		if got := Prometheus([]*Report{r}); !strings.Contains(got, want) {
 			t.Errorf("the metrics lack %s:\n%s%s", want, got, r.Error)
 		}
+	}
+}
+
+// TestServiceFileCanBePipe checks that finding the label does not use up a file such as PGSERVICEFILE=<(…).
+func TestServiceFileCanBePipe(t *testing.T) {
+	server, err := sessiontest.Start(slog.New(slog.DiscardHandler))
+	must.OK(t, err)
+	defer server.Close()
+
+	r, w, err := os.Pipe()
+	must.OK(t, err)
+	defer r.Close()
+
+	host, port, _ := strings.Cut(server.Addr(), ":")
+	_, err = fmt.Fprintf(w, "[shop]\nhost=%s\nport=%s\nuser=postgres\nsslmode=disable\n", host, port)
+	must.OK(t, err)
+	must.OK(t, w.Close())
+
+	report := Examine(t.Context(), fmt.Sprint("service=shop servicefile=/dev/fd/", r.Fd()), Options{})
+	if report.Error != "" || report.name != "postgres on "+server.Addr() {
+		t.Errorf("got the label %q and the error %q", report.name, report.Error)
 	}
 }

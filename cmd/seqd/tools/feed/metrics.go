@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
+
+	"seqd/cmd/seqd/tools/pgclient"
 )
 
 // metrics holds the Prometheus metrics of a Feeder.
@@ -66,8 +68,12 @@ func newMetrics() *metrics {
 // Collector returns the metrics of a Feeder without values. The reference is generated from their descriptions.
 func Collector() prometheus.Collector { return newMetrics().registry }
 
-// Metrics returns the handler that serves the Prometheus metrics.
+// Metrics returns the handler that serves the Prometheus metrics. It must be called before the first poll.
 func (f *Feeder) Metrics() http.Handler {
+	for _, t := range f.targets {
+		t.label = pgclient.Label(t.dsn) // This reads the service file, which can be a pipe in a single poll.
+	}
+
 	m := f.metrics
 	return promhttp.HandlerFor(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		m.mu.Lock()

@@ -15,7 +15,7 @@ import (
 // target is a database whose sequences receive blocks of values.
 type target struct {
 	dsn   string
-	label string // Result of pgclient.Label.
+	label string // Result of pgclient.Label, if metrics are served.
 	// running is true if the connections identify themselves as those of a feeder that keeps polling.
 	running bool
 

@@ -216,7 +216,22 @@ func Label(dsn string) string {
 	if err != nil {
 		return ""
 	}
+	return labelOf(p)
+}
 
+// ConnectLabeled is like Connect, but also returns the result of Label, even after an error. It reads the service file
+// only once, because that can be a pipe.
+func ConnectLabeled(ctx context.Context, dsn string) (conn *Conn, label string, err error) {
+	p, err := parseDSN(dsn)
+	if err != nil {
+		return nil, "", err
+	}
+
+	conn, err = connect(ctx, p, defaultApplication, unchanged)
+	return conn, labelOf(p), err
+}
+
+func labelOf(p *conninfo.Params) string {
 	shown := p.Show(p.Hosts[0])
 	if shown.Host == connstring.Hidden {
 		return ""
