@@ -16,9 +16,9 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"SELECT pg_database_size('postgres'), has_database_privilege('postgres', 'CREATE')": "",
 		"CREATE DATABASE seqd_run ENCODING 'UTF8' TEMPLATE template0":                       "",
 		"CREATE TABLE t (); DROP DATABASE seqd_run; CREATE DATABASE seqd_run":               "",
-		"CREATE DATABASE seqd_run; ALTER DATABASE seqd_run RENAME TO a": "",
-		"CREATE TEMP TABLE t (); CREATE DATABASE seqd_run":              "",
-		"CREATE ROLE r CREATEDB; SET ROLE r; DROP DATABASE seqd_run":    "",
+		"CREATE DATABASE seqd_run; ALTER DATABASE seqd_run RENAME TO a":                     "",
+		"CREATE TEMP TABLE t (); CREATE DATABASE seqd_run":                                  "",
+		"CREATE ROLE r CREATEDB; SET ROLE r; DROP DATABASE seqd_run":                        "",
 
 		"CREATE DATABASE seqd_run; CREATE DATABASE seqd_run":                         "42P04",
 		"CREATE DATABASE seqd_run LC_CTYPE 'C.UTF-8'; CREATE DATABASE seqd_run":      "42P04",
@@ -61,11 +61,11 @@ func TestCreatingRunDatabaseKeepsItsContents(t *testing.T) {
 		"GRANT ALL ON DATABASE postgres TO PUBLIC; " + create: {kept},
 		"ALTER DATABASE postgres SET a.b = 1; " + create:      {kept},
 
-		table + create + " LC_CTYPE 'C.UTF-8'; " + create:               {refused, kept},
-		table + create + " IS_TEMPLATE true":                            {refused},
-		table + "CREATE ROLE r; " + create + " OWNER r":                 {refused},
-		table + "CREATE ROLE r CREATEDB; SET ROLE r; " + create:         {refused},
-		table + "CREATE DATABASE a TEMPLATE postgres; " + create + " TEMPLATE a": {refused},
+		table + create + " LC_CTYPE 'C.UTF-8'; " + create:                            {refused, kept},
+		table + create + " IS_TEMPLATE true":                                         {refused},
+		table + "CREATE ROLE r; " + create + " OWNER r; SET ROLE r; CREATE SCHEMA a": {kept},
+		table + "CREATE ROLE r CREATEDB; SET ROLE r; " + create:                      {refused},
+		table + "CREATE DATABASE a TEMPLATE postgres; " + create + " TEMPLATE a":     {refused},
 	} {
 		answers := answersIn(t, renamedBackend(t), NewDirectory(), "postgres", strings.Split(statements, "; ")...)
 		got := slices.DeleteFunc(answers, func(answer string) bool {

@@ -73,7 +73,7 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 			script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
 		"new default": {project{init: "\\c template1\nDROP DATABASE postgres; CREATE DATABASE postgres;",
 			script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
-		"terminated": {project{script: terminate}, "t 1"},
+		"terminated":   {project{script: terminate}, "t 1"},
 		"open session": {project{script: besideSession}, "1 1"},
 		"recreated": {project{init: schema, script: `q postgres "DROP DATABASE $DB_NAME"; ` + create + all},
 			"1 2 3"},

@@ -37,18 +37,25 @@ func (s *executor) freeRunName(db *engine.Database) error {
 
 // keepRenamedDefault answers a CREATE DATABASE that would hide what --init or the tests have set up. Some commands need
 // the statement to succeed, and others ignore its error and need the contents. The first such statement therefore
-// succeeds without an effect, unless it asks for something that db lacks.
+// succeeds, and changes at most the owner. It fails if it asks for anything else that db lacks.
 func (s *executor) keepRenamedDefault(db *engine.Database, want *engine.DatabaseInfo, template *engine.Database) error {
 	sameLocale := want.Collate == db.Collate && want.Ctype == db.Ctype
 	ordinary := want.AllowConnections && want.ConnectionLimit < 0 && !want.IsTemplate
-	fits := sameLocale && ordinary && s.Authority().Owns(want.Owner, db.Owner) && s.hasInitialObjects(template)
-	if !fits || !s.ClaimRunDatabase() {
+	fits := sameLocale && ordinary && s.hasInitialObjects(template)
+	if !fits || !s.Authority().Owns(s.CurrentRole().OID, db.Owner) || !s.ClaimRunDatabase() {
 		return engine.ErrExists(engine.ClassDatabase, db.Name)
 	}
 
 	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "database \"%s\" keeps its contents", db.Name).
 		WithHint("To get an empty database, drop it first."))
-	return nil
+	if s.Authority().Owns(want.Owner, db.Owner) {
+		return nil
+	}
+
+	info := db.DatabaseInfo
+	info.ACL = info.ACL.NewOwner(info.Owner, want.Owner)
+	info.Owner = want.Owner
+	return s.Changes().Put(&info)
 }
 
 // isPlaceholder reports whether the renamed default database has its initial objects, privileges and settings.
