@@ -40,6 +40,7 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		next     = ` "SELECT nextval('s')"; `
 		all      = `q "$DATABASE_URL"` + next + `q $PGDATABASE` + next + `q $DB_NAME` + next
 		create   = `q postgres "CREATE DATABASE $DB_NAME"; q '' 'CREATE SEQUENCE s'; `
+		drop     = `q '' "DROP DATABASE $DB_NAME"; `
 		template = `q postgres "CREATE DATABASE c TEMPLATE $PGDATABASE"; q c` + next
 		name     = `q '' "SELECT datname FROM pg_database WHERE datname = '$PGDATABASE'"; `
 	)
@@ -61,14 +62,13 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 	}{
 		"renamed": {project{init: schema, script: name + all + template + `q postgres 'SHOW app.mode'`},
 			"seqd_run 1 2 3 4 test"},
-		"chosen":             {project{flags: chosen, init: schema, script: name + all + template}, "app 1 2 3 4"},
-		"created":            {project{script: create + all}, "1 2 3"},
-		"old name":           {project{script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
-		"created by workers": {project{script: `for i in 1 2 3 4; do q '' "CREATE DATABASE $DB_NAME" && echo won & done; wait`}, "won"},
-		"created after init": {project{init: schema, script: `q postgres "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
-		"dropped":            {project{script: `q '' "DROP DATABASE $DB_NAME"; ` + name + `q '' 'SELECT 1'`}, "1"},
-		"dropped from inside": {project{script: `for i in 1 2; do ` + create + all + `q '' "DROP DATABASE $DB_NAME"; done`},
-			"1 2 3 1 2 3"},
+		"chosen":              {project{flags: chosen, init: schema, script: name + all + template}, "app 1 2 3 4"},
+		"created":             {project{script: create + all}, "1 2 3"},
+		"old name":            {project{script: `q postgres 'CREATE SEQUENCE s'; ` + all}, "1 2 3"},
+		"created by workers":  {project{script: `for i in 1 2 3 4; do q '' "CREATE DATABASE $DB_NAME" && echo won & done; wait`}, "won"},
+		"created after init":  {project{init: schema, script: `q postgres "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
+		"dropped":             {project{script: `q '' "DROP DATABASE $DB_NAME"; ` + name + `q '' 'SELECT 1'`}, "1"},
+		"dropped from inside": {project{script: `for i in 1 2; do ` + create + all + drop + `done`}, "1 2 3 1 2 3"},
 		"from a template": {project{init: "\\c template1\nCREATE SEQUENCE s;",
 			script: `q '' "CREATE DATABASE $DB_NAME"; ` + all}, "1 2 3"},
 		"new default": {project{init: "\\c template1\nDROP DATABASE postgres; CREATE DATABASE postgres;",
