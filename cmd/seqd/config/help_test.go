@@ -75,6 +75,12 @@ func TestServerHelpIsAbridged(t *testing.T) {
 	}
 }
 
+func TestRunHelpHasItsOwnMemoryDefaults(t *testing.T) {
+	if text := helpOf(t, "run --all"); strings.Contains(text, "--ephemeral") || !strings.Contains(text, "sixteenth") {
+		t.Errorf("the help of seqd run describes the defaults of another command:\n%s", text)
+	}
+}
+
 func TestUnknownFlag(t *testing.T) {
 	for line, want := range map[string]string{
 		"-p 5432":                "unknown flag -p, did you mean --listen=HOST:PORT,...?",

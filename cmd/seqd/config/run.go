@@ -37,7 +37,7 @@ type Run struct {
 	Set       []string `sep:"none" placeholder:"NAME=VALUE" help:"Default of a session parameter, such as timezone=UTC. Repeat the flag for each parameter."`
 
 	TestFlags   `embed:""`
-	MemoryFlags `embed:"" group:"Memory:"`
+	MemoryFlags `embed:"" group:"Memory:" set:"share=a sixteenth of memory"`
 
 	Command verbatim `arg:"" optional:"" passthrough:"partial" help:"Command to run, with its arguments (default: psql). Put -- before it."`
 
