@@ -7,6 +7,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
+	"seqd/server/session/keyload"
 	"seqd/server/sql/keyext"
 )
 
@@ -76,7 +77,8 @@ func (s *state) awaitKeys(seq engine.OID) error {
 }
 
 // lockChangedKeys locks the keys of every sequence whose keys the transaction is about to commit. Taking the lock also
-// applies the current key offset to the keys that the transaction has loaded (see keyext.Lock).
+// applies the current key offset to the keys that the transaction has loaded (see keyext.Lock). It warns if
+// those loads only repeat restored values.
 func (s *Session) lockChangedKeys() error {
 	if len(s.tx.overlay.KeyChanges()) == 0 {
 		return nil
@@ -89,6 +91,9 @@ func (s *Session) lockChangedKeys() error {
 
 	for _, seq := range sequences {
 		if err := keyext.Lock(s.evaluator(), seq, keyext.LoadLock); err != nil {
+			return err
+		}
+		if err := keyload.WarnIfOnlyReloaded(s.loader(), seq); err != nil {
 			return err
 		}
 	}

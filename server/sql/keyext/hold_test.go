@@ -281,3 +281,37 @@ func TestResumingWithoutACheckWarns(t *testing.T) {
 		})
 	}
 }
+
+// The procedure that deletes request IDs loads keys too, which silences the warning of seqd.resume.
+func TestReloadingRestoredKeysWarns(t *testing.T) {
+	const (
+		warning = "still have the values from the restored data"
+		reload  = "WITH deleted AS (DELETE FROM sequence_keys RETURNING *) " +
+			"INSERT INTO sequence_keys SELECT * FROM deleted"
+		replace = "DELETE FROM sequence_keys; INSERT INTO "
+	)
+
+	for _, x := range []struct{ before, change, want string }{
+		{"", reload, warning},
+		{"", reload + "; SELECT seqd.resume('s')", warning},
+		{"", "BEGIN; " + reload + "; ROLLBACK", ""},
+		{"INSERT INTO sequence_keys VALUES ('s', 'a', 1)", reload, ""},
+		{"SELECT seqd.resume('s', 10)", reload, ""},
+		{"", "DELETE FROM sequence_keys WHERE key = 'a'", ""},
+		{"", replace + "sequence_keys VALUES ('s', 'a', 1), ('s', 'b', 2)", ""},
+		{"", replace + "sequence_requests VALUES ('s', 'a', 'r', 1)", ""},
+	} {
+		t.Run(x.before+"|"+x.change, func(t *testing.T) {
+			c, other := start(t)
+			other.expect(setUp, "")
+			other.expect("SELECT nextval('s', 'a', 'r'), nextval('s', 'b', 'r')", "")
+			c.server.Hold()
+
+			if x.before != "" {
+				other.expect(x.before, "")
+			}
+
+			c.expectNotice(x.change, x.want)
+		})
+	}
+}
