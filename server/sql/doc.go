@@ -27,8 +27,8 @@
 //     PostgreSQL might compress it.
 //   - A cast to an enum label that the same transaction has added is accepted if no row needs it.
 //   - At REPEATABLE READ and SERIALIZABLE, a transaction that converts or fills a column sees the table's newest rows
-//     afterward. If another transaction does so, and the affected rows were also updated, a reader can get their old
-//     values instead of 40001.
+//     afterward. If another transaction makes that change, and the affected rows were also updated, a reader can get
+//     their old values instead of 40001.
 //   - If an expression of an index fails for a row that seqd has accepted with a warning, queries scan the table.
 //   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege.
 //     The function of a unique index also finds names in its own schema and in public, if the session's search
