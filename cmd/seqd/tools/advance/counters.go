@@ -37,6 +37,8 @@ type comparison struct {
 	backfilled      []record       // the first requests that are loaded although their key has passed them
 	passedGenerator bool           // whether a key was moved past generated
 
+	filled map[slot]string // the gaps that are assigned, with the documents that receive them
+
 	key     string
 	started bool           // whether key is valid
 	exists  bool           // whether seqd has the key

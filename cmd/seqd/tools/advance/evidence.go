@@ -24,6 +24,8 @@ import (
 //	New IDs appear that seqd has not returned.             Fail.                 job.verify
 //	A transaction is changing a table.                     Wait, and warn.       writers.go
 //	It is, and gaps would be filled.                       Fail.                 keys.go
+//	A gap has been stored since it was found.              Fail.                 keys.go
+//	Gaps are filled, and a table is in another database.   Warn.                 writers.go
 //	A standby has not replayed what it has received.       Wait, and fail.       writers.go
 //	A source is a standby.                                 Warn.                 source.go
 //	Row security could hide rows.                          Fail.                 pgclient
@@ -40,7 +42,11 @@ import (
 type evidence struct {
 	run     *run
 	label   string
+	queries []query
+	width   int // number of columns of each query
 	columns []*column
+	// footprints holds those that have been needed so far, by database.
+	footprints map[string]*footprint
 	// widest is the widest type that the queries return.
 	widest pginspect.Type
 	// capacities holds the ranges of the columns that store the IDs.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -22,8 +23,9 @@ type keysJob struct {
 	entry    sequenceEntry
 	evidence *evidence
 	changes  changes
-	pools    changes        // for passPool
-	before   sequence.State // the position of the ordinary counter
+	pools    changes         // for passPool
+	before   sequence.State  // the position of the ordinary counter
+	filled   map[slot]string // the gaps that the changes fill, with the documents that receive them
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -125,10 +127,14 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	j.reportDoubts(c)
 
-	if writer != "" && j.Assigned > 0 {
-		return refuse("%s may be storing a number that would be assigned to another document. Run the command again when it has ended",
-			writer)
+	j.filled = c.filled
+	if len(j.filled) > 0 {
+		if writer != "" {
+			return mayBeStoring(writer)
+		}
+		e.warnAboutRemoteWriters(ctx)
 	}
+
 	if err := j.checkLoad(ctx, c); err != nil {
 		return err
 	}
@@ -282,7 +288,44 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 	})
 }
 
-func (j *keysJob) advance(ctx context.Context) error { return j.load(ctx, &j.changes) }
+func (j *keysJob) advance(ctx context.Context) error {
+	if len(j.filled) > 0 {
+		if err := j.confirmGaps(ctx); err != nil {
+			return err
+		}
+	}
+
+	return j.load(ctx, &j.changes)
+}
+
+// confirmGaps returns a refusal unless the gaps that the job fills are still unused. A transaction can have started
+// since the job has waited for the writers, and verify would not notice its number, which is not the key's furthest.
+func (j *keysJob) confirmGaps(ctx context.Context) error {
+	if writer := j.evidence.awaitWriters(ctx); writer != "" {
+		return mayBeStoring(writer)
+	}
+
+	k := j.queries()
+	k.documents = true
+	return j.run.eachBatch(ctx, k, func(batch []record) error {
+		for _, r := range batch {
+			receiver, isFilled := j.filled[slot{r.Key, r.Number}]
+			if r.Numbered && isFilled && receiver != r.Request {
+				return j.run.stillWritten(fmt.Sprintf("key %s: document %s has just stored the number %d",
+					quoteKey(r.Key), quoteKey(r.Request), r.Number))
+			}
+		}
+
+		j.run.progress(": gaps")
+		return nil
+	})
+}
+
+// mayBeStoring returns the refusal to fill gaps while a transaction is open.
+func mayBeStoring(writer string) error {
+	return refuse("%s may be storing a number that would be assigned to another document. Run the command again when it has ended",
+		writer)
+}
 
 func (j *keysJob) passPool(ctx context.Context) error { return j.load(ctx, &j.pools) }
 

@@ -199,6 +199,21 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 	}
 }
 
+func TestGapIsStoredAfterTheRead(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever')")
+	l.sql(l.shop, "CREATE TABLE t (r text, n int); INSERT INTO t VALUES ('a', 1), ('c', 3), ('w', NULL)")
+
+	store := func(_, _ int, step string) {
+		if step == "advancing s" {
+			l.sql(l.shop, "INSERT INTO t VALUES ('b', 2)")
+		}
+	}
+
+	l.run(Options{Gaps: FillGaps, Progress: store}, documents("s", "TABLE t"), "has just stored the number 2")
+	l.run(Options{Gaps: FillGaps}, documents("s", "TABLE t"), "seqd is past all stored IDs.")
+	l.want("SELECT nextval('s', 'k', 'w')", "[[4]]")
+}
+
 // A document that was rolled back leaves a request that no query returns.
 func TestRivalRequestIsFoundBeforeTheLoad(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")

@@ -102,7 +102,15 @@ var (
 // describe checks that the queries return the shape, without running them. It returns what PostgreSQL shows about the
 // last column of their results.
 func (r *run) describe(ctx context.Context, label string, queries []query, want shape) (*evidence, error) {
-	e := &evidence{run: r, label: label, positions: map[*pginspect.Sequence]int64{}}
+	e := &evidence{
+		run:        r,
+		label:      label,
+		queries:    queries,
+		width:      len(want.columns),
+		footprints: map[string]*footprint{},
+		positions:  map[*pginspect.Sequence]int64{},
+	}
+
 	for _, q := range queries {
 		conn, err := r.source(ctx, q.database)
 		if err != nil {

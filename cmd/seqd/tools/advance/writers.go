@@ -11,37 +11,112 @@ import (
 	"seqd/cmd/seqd/tools/pgsql"
 )
 
+// A query cannot see the IDs of an open transaction. Such a transaction counts if it has changed a table that the query
+// locks. The plan of the query would not do, because it hides the tables of a function.
+
 // pollInterval is the pause between two queries that wait for PostgreSQL.
 const pollInterval = 50 * time.Millisecond
 
-// awaitWriters waits for the transactions that are changing the job's tables, because a query cannot see their IDs. It
-// warns about one that stays open, and returns its description, or "". Later transactions do not count, so a busy table
-// causes no delay.
-func (e *evidence) awaitWriters(ctx context.Context) (open string) {
-	tables := map[string][]uint32{}
-	for _, c := range e.columns {
-		tables[c.query.database] = append(tables[c.query.database], c.oid)
+// footprint is what the queries of a job read in one database.
+type footprint struct {
+	tables  map[uint32]bool
+	unknown bool // whether a query has failed, so that any table can belong to it
+	// remote is a query that reads a foreign table, or no table at all, as with dblink. It is nil if there is none.
+	remote *query
+}
+
+func (f *footprint) includes(w writer) bool { return f.unknown || f.tables[w.oid] }
+
+// footprint returns the footprint of the job's queries in a database. The first call runs them.
+func (e *evidence) footprint(ctx context.Context, database string, s *source) *footprint {
+	if f := e.footprints[database]; f != nil {
+		return f
 	}
 
-	for database, oids := range tables {
-		e.look(ctx, database, func(s *source) error {
-			left, err := s.awaitWriters(ctx, oids, e.run.Waits.Commit)
-			if len(left) > 0 {
-				open = fmt.Sprintf("%s in database %s", left[0], pgsql.Printable(database))
-				e.warn("%s is still open, and the queries cannot see its IDs. If they did not come from seqd, run the command again when it has ended",
-					open)
-			}
-			return err
-		})
+	f := &footprint{tables: map[uint32]bool{}}
+	e.footprints[database] = f
+
+	var names []pgsql.Text
+	for i := range e.width - 1 {
+		names = append(names, pgsql.Format("k%d", i))
 	}
+	columns := pgsql.Join(append(names, "v"), ", ")
+
+	for _, q := range e.queries {
+		if q.database != database {
+			continue
+		}
+
+		tables, err := s.conn.TablesRead(ctx, pgsql.Format("SELECT pg_catalog.max(v) FROM (%s) q (%s)", q.sql, columns))
+		if err != nil {
+			f.unknown = true
+			break
+		}
+
+		isRemote := len(tables) == 0 && selectList.MatchString(q.sql.String())
+		for _, t := range tables {
+			f.tables[t.OID] = true
+			isRemote = isRemote || t.IsForeign
+		}
+		if isRemote {
+			f.remote = &q
+		}
+	}
+
+	return f
+}
+
+// eachPostgres visits the databases of the job's queries, unless they are in seqd.
+func (e *evidence) eachPostgres(ctx context.Context, visit func(database string, s *source)) {
+	visited := map[string]bool{}
+	for _, q := range e.queries {
+		_, err := e.run.source(ctx, q.database) // The job's own queries report a failed connection.
+		if s := e.run.sources[q.database]; err == nil && !s.isSeqd && !visited[q.database] {
+			visited[q.database] = true
+			visit(q.database, s)
+		}
+	}
+}
+
+// awaitWriters waits for the transactions that are changing the job's tables. It warns about one that stays open, and
+// returns its description, or "". Later transactions do not count, so a busy table causes no delay.
+func (e *evidence) awaitWriters(ctx context.Context) (open string) {
+	e.eachPostgres(ctx, func(database string, s *source) {
+		left, err := s.writers(ctx)
+		if len(left) > 0 { // Otherwise the footprint is not needed.
+			left, err = s.awaitWriters(ctx, e.footprint(ctx, database, s), e.run.Waits.Commit)
+		}
+
+		if err != nil && ctx.Err() == nil {
+			e.warn("cannot look for open transactions in database %s, whose IDs the queries would miss: %s",
+				pgsql.Printable(database), explain(err))
+		}
+
+		if len(left) > 0 {
+			open = fmt.Sprintf("%s in database %s", left[0], pgsql.Printable(database))
+			e.warn("%s is still open, and the queries cannot see its IDs. If they came from an old cluster or another generator, seqd can return them again. "+
+				"In that case, run the command again when it has ended, before the applications start", open)
+		}
+	})
 
 	return open
+}
+
+// warnAboutRemoteWriters warns if awaitWriters cannot see a transaction that is storing an assigned number.
+func (e *evidence) warnAboutRemoteWriters(ctx context.Context) {
+	e.eachPostgres(ctx, func(database string, s *source) {
+		if q := e.footprint(ctx, database, s).remote; q != nil {
+			e.warn("the query on line %d seems to read another database, where an open transaction could be storing an assigned number. "+
+				"Add that database to the file, or run the command again when it has no open transactions, before the applications start", q.line)
+		}
+	})
 }
 
 // writer is a transaction that has changed a table.
 type writer struct {
 	id    string // its virtual transaction ID
 	pid   int64  // 0 for a prepared transaction
+	oid   uint32 // of the table
 	table string
 }
 
@@ -52,20 +127,28 @@ func (w writer) String() string {
 	return fmt.Sprintf("the transaction of process %d on %s", w.pid, pgsql.Printable(w.table))
 }
 
-// awaitWriters waits up to limit for the transactions that are changing some tables, and returns those that are still
-// open. It does not wait for the same transaction twice.
-func (s *source) awaitWriters(ctx context.Context, tables []uint32, limit time.Duration) ([]writer, error) {
+// awaitWriters waits up to limit for the transactions that are changing a footprint. It returns those that it has not
+// seen end, even after an error. It does not wait for the same transaction twice.
+func (s *source) awaitWriters(ctx context.Context, f *footprint, limit time.Duration) ([]writer, error) {
+	left, err := s.writers(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	left = slices.DeleteFunc(left, func(w writer) bool { return !f.includes(w) })
 	deadline := time.Now().Add(limit)
 	isNew := func(w writer) bool { return !s.openWriters[w.id] }
 
-	left, err := s.writers(ctx, tables)
-	for err == nil && slices.ContainsFunc(left, isNew) && time.Now().Before(deadline) {
+	for slices.ContainsFunc(left, isNew) && time.Now().Before(deadline) {
 		if err := sleep(ctx, pollInterval); err != nil {
 			return nil, err
 		}
 
-		var now []writer
-		now, err = s.writers(ctx, tables)
+		now, err := s.writers(ctx)
+		if err != nil {
+			return left, err
+		}
+
 		left = slices.DeleteFunc(left, func(w writer) bool { return !slices.Contains(now, w) })
 	}
 
@@ -73,18 +156,23 @@ func (s *source) awaitWriters(ctx context.Context, tables []uint32, limit time.D
 		s.openWriters[w.id] = true
 	}
 
-	return left, err
+	return left, nil
 }
 
-// writers lists the open transactions on some tables. Unlike pg_stat_activity, pg_locks shows them to every role.
-func (s *source) writers(ctx context.Context, tables []uint32) (all []writer, err error) {
-	const sql = `SELECT virtualtransaction, coalesce(pid, 0), relation::regclass::text FROM pg_locks
-WHERE locktype = 'relation' AND mode = 'RowExclusiveLock' AND relation = ANY ($1::oid[])
-AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) ORDER BY 2, 3`
+// writers lists the open transactions on all tables. Unlike pg_stat_activity, pg_locks shows them to every role.
+func (s *source) writers(ctx context.Context) (all []writer, err error) {
+	const sql = `SELECT virtualtransaction, coalesce(pid, 0), relation, relation::regclass::text
+FROM pg_locks JOIN pg_class ON oid = relation
+WHERE locktype = 'relation' AND mode = 'RowExclusiveLock' AND relkind IN ('r', 'f')
+AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) ORDER BY 2, 4`
 
 	var w writer
-	err = s.conn.Each(ctx, sql, []any{&w.id, &w.pid, &w.table}, func() { all = append(all, w) }, tables)
-	return all, err
+	into := []any{&w.id, &w.pid, &w.oid, &w.table}
+	if err := s.conn.Each(ctx, sql, into, func() { all = append(all, w) }); err != nil {
+		return nil, err
+	}
+
+	return all, nil
 }
 
 // awaitReplay waits until a standby shows all that it has received so far, for as long as it makes progress.

@@ -54,6 +54,39 @@ func (c *Conn) endWritten(ctx context.Context) {
 	}
 }
 
+// Table is a table that a query has read.
+type Table struct {
+	OID       uint32
+	IsForeign bool
+}
+
+// lockedTablesSQL lists the ordinary and foreign tables that the session has locked, apart from the catalogs.
+const lockedTablesSQL = `SELECT oid, relkind = 'f' FROM pg_class
+WHERE relkind IN ('r', 'f') AND relnamespace <> 'pg_catalog'::regnamespace
+AND oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid())`
+
+// TablesRead runs a written query in PostgreSQL, and discards its result. It returns the tables that the query has
+// locked, including those behind a view, a function or a partitioned table.
+func (c *Conn) TablesRead(ctx context.Context, sql pgsql.Text) (tables []Table, err error) {
+	defer c.endWritten(ctx)
+
+	// A parallel worker would release the locks of a function when it exits.
+	if _, err := c.conn.Exec(ctx, beginWritten+"; SET LOCAL max_parallel_workers_per_gather = 0"); err != nil {
+		return nil, err
+	}
+	if _, err := c.conn.PgConn().ExecParams(ctx, string(sql), nil, nil, nil, nil).Close(); err != nil {
+		return nil, err
+	}
+	if _, err := c.conn.Exec(ctx, string(localSettings(readLockTimeout))); err != nil {
+		return nil, err
+	}
+
+	var t Table
+	rows, err := c.conn.Query(ctx, lockedTablesSQL)
+	err = each(rows, err, []any{&t.OID, &t.IsForeign}, func() { tables = append(tables, t) })
+	return tables, err
+}
+
 // Stream is the result of a written query, which is read one row at a time.
 type Stream struct {
 	conn     *Conn
