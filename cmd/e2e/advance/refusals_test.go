@@ -129,7 +129,7 @@ func TestRepairAfterARevert(t *testing.T) {
 	file := advanceFile(ids, shop, shop, entryIn("gapless", "SELECT k, r, id FROM t"))
 
 	out := tooltest.Seqd(t, 2, "advance", file)
-	ids.Exec(regexp.MustCompile("DELETE FROM .*;").FindString(out))
+	ids.Exec(suggestedDelete.FindString(out))
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "none has the number 4", "--gaps fill")
 
 	if out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"); strings.Contains(out, "warning: s: ") {

@@ -34,7 +34,7 @@ type comparison struct {
 	exhausted       int64          // number of keys that have no value left after an old generator
 	growth          int64          // key memory that the changes need, in bytes
 	longest         []keyMove      // the longest moves
-	backfilled      []record       // the first requests that are loaded although their key has passed them
+	unclaimed       unclaimed      // the numbers that keysJob.findRivals has yet to check
 	passedGenerator bool           // whether a key was moved past generated
 
 	filled map[slot]string // the gaps that are assigned, with the documents that receive them
@@ -117,6 +117,8 @@ func (c *comparison) endKey(isLast bool) error {
 		}
 		return nil
 	}
+
+	c.endNumber()
 
 	if furthest := c.series.previous; c.gaps == KeepGaps && furthest.Numbered {
 		if err := c.keepGaps(furthest); err != nil {

@@ -42,6 +42,7 @@ type slot struct {
 // series is what the comparison knows about the documents of the current key.
 type series struct {
 	previous  record
+	claimed   bool             // whether the number of previous is claimed; see rivals.go
 	waiting   []string         // documents that have no number, in their database or in seqd
 	allocated map[int64]string // documents that have a number only in seqd, by that number
 	overflow  bool             // whether maxWaiting was exceeded
@@ -55,6 +56,8 @@ type series struct {
 func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	s := &c.series
 	p := c.params
+
+	c.noteClaim(r, allocated, known)
 	previous := s.previous
 	s.previous = r
 
@@ -138,11 +141,7 @@ func (c *comparison) loadDocument(r, previous record) error {
 	case !c.exists: // A new key continues even a numbering before START.
 		return c.change(r, r.Number)
 
-	case s.remembers && isAhead(p, after(s.earliest), r.Number):
-		// The key has passed the number, so another request may hold it. keysJob.findRivals checks one batch.
-		if len(c.backfilled) < batchSize {
-			c.backfilled = append(c.backfilled, r)
-		}
+	case s.remembers && isAhead(p, after(s.earliest), r.Number): // The request was deleted, but earlier ones were not.
 		return c.change(r, r.Number)
 	}
 

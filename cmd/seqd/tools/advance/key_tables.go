@@ -75,36 +75,6 @@ JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.Requ
 	return requests, err
 }
 
-// findRivals finds the requests that hold the number of a stored document, and belong to no document themselves. A
-// reverted seqd has them if the application has rolled their documents back.
-//
-// seqd cannot look a request up by its value, so a join would read the requests of a key once for each document.
-func (j *keysJob) findRivals(ctx context.Context, c *comparison) error {
-	documents := map[record]record{} // by key and number
-	for _, r := range c.backfilled {
-		documents[record{Key: r.Key, Number: r.Number}] = r
-	}
-
-	d := j.sequence
-	keys, _, numbers := columnsOf(c.backfilled)
-	sql := pgsql.Format("SELECT key, value, request FROM %s "+
-		"WHERE sequence = %s AND key = ANY ($1::text[]) AND value BETWEEN $2 AND $3",
-		d.keyTable(pginspect.RequestsTable), d.regclass())
-
-	var taken record
-	var rival string
-	into := []any{&taken.Key, &taken.Number, &rival}
-	noteRival := func() {
-		if document, exists := documents[taken]; exists {
-			c.contradictByRival(document, rival)
-		}
-	}
-
-	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
-		return tx.Each(ctx, sql, into, noteRival, slices.Compact(keys), slices.Min(numbers), slices.Max(numbers))
-	})
-}
-
 // readKeys calls f in a transaction that can read the tables of the extension seqd_keys.
 func (t *target) readKeys(ctx context.Context, f func(context.Context, pgclient.Tx) error) error {
 	return t.ask(ctx, func(ctx context.Context) error {

@@ -182,7 +182,11 @@ func (j *keysJob) addRecords(ctx context.Context, k keyedQueries, c *comparison)
 
 		records += int64(len(batch))
 		j.run.progress(": " + phrase.GroupedCount(records, "row"))
-		return c.addBatch(batch, last, requests)
+		if err := c.addBatch(batch, last, requests); err != nil {
+			return err
+		}
+
+		return j.findRivals(ctx, c, c.takeUnclaimed(false))
 	})
 	if err != nil {
 		return records, err
@@ -191,11 +195,8 @@ func (j *keysJob) addRecords(ctx context.Context, k keyedQueries, c *comparison)
 	if err := c.endKey(true); err != nil {
 		return records, err
 	}
-	if len(c.backfilled) == 0 {
-		return records, nil
-	}
 
-	return records, j.findRivals(ctx, c)
+	return records, j.findRivals(ctx, c, c.takeUnclaimed(true))
 }
 
 // reportDoubts adds the warnings of a comparison. seqd should have no keys that the queries do not return, although a
