@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // TestRenamedDefaultDatabase checks the two names of dbname.Run, which PostgreSQL cannot judge.
@@ -178,9 +180,61 @@ func TestOnlyTestServerDropsOpenRunDatabase(t *testing.T) {
 	}
 }
 
+func TestDroppingOpenRunDatabaseWithExtendedProtocol(t *testing.T) {
+	type messages = []pgproto3.FrontendMessage
+	execute := func(sql string) messages {
+		return messages{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{}, &pgproto3.Execute{}}
+	}
+	const (
+		dropped = "CommandComplete DROP DATABASE"
+		closed  = "FATAL 57P01 terminating connection due to administrator command"
+	)
+	nextval := execute("SELECT nextval('s')")
+
+	for _, c := range []struct {
+		next messages
+		want []string
+	}{
+		{messages{&pgproto3.Sync{}}, []string{"ReadyForQuery I"}},
+		{messages{&pgproto3.Close{ObjectType: 'S'}, &pgproto3.Sync{}}, []string{"CloseComplete", "ReadyForQuery I"}},
+		{append(messages{&pgproto3.Sync{}}, nextval...), []string{"ReadyForQuery I", closed}},
+		{nextval, []string{closed}},
+	} {
+		backend := newMemory()
+		directory := NewDirectory()
+		directory.TestServer = true
+		answersIn(t, backend, directory, "postgres", "CREATE DATABASE seqd_run")
+
+		in := slices.Concat(messages{simple("CREATE SEQUENCE s")}, execute("DROP DATABASE seqd_run"), c.next)
+		conn := &script{waits: true, in: in}
+		s := openIn(t, backend, directory, "seqd_run", conn)
+		if _, err := runSession(t, s); err != nil && !slices.Contains(conn.answers, closed) {
+			conn.answers = append(conn.answers, closed)
+		}
+		s.close()
+
+		if got := conn.answers[slices.Index(conn.answers, dropped)+1:]; !slices.Equal(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
 // answersIn runs statements in a new session of the given database.
 func answersIn(t *testing.T, backend Backend, directory *Directory, database string, statements ...string) []string {
 	c := &script{waits: true}
+	s := openIn(t, backend, directory, database, c)
+	defer s.close()
+
+	for _, sql := range statements {
+		c.in = append(c.in, simple(sql))
+	}
+	if _, err := runSession(t, s); err != nil {
+		t.Fatal(err)
+	}
+	return c.answers
+}
+
+func openIn(t *testing.T, backend Backend, directory *Directory, database string, c *script) *Session {
 	s, err := New(Config{
 		Backend:    backend,
 		Conn:       c,
@@ -194,13 +248,5 @@ func answersIn(t *testing.T, backend Backend, directory *Directory, database str
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.close()
-
-	for _, sql := range statements {
-		c.in = append(c.in, simple(sql))
-	}
-	if _, err := runSession(t, s); err != nil {
-		t.Fatal(err)
-	}
-	return c.answers
+	return s
 }
