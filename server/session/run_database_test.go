@@ -138,8 +138,27 @@ func TestSessionAppearsUnderItsLoginName(t *testing.T) {
 // renamedBackend returns a backend whose default database has the name that seqd run gives it.
 func renamedBackend(t *testing.T) Backend {
 	backend := newMemory()
-	answersIn(t, backend, NewDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+	directory := NewDirectory()
+	directory.TestServer = true
+	answersIn(t, backend, directory, "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
 	return backend
+}
+
+func TestOnlyTestServerGivesDefaultDatabaseTheRunName(t *testing.T) {
+	const rename = "ALTER DATABASE a RENAME TO seqd_run"
+	for statements, rejected := range map[string]bool{
+		"ALTER DATABASE postgres RENAME TO seqd_run":     true,
+		"ALTER DATABASE postgres RENAME TO a; " + rename: true,
+		"ALTER DATABASE postgres RENAME TO a":            false,
+		"CREATE DATABASE a TEMPLATE postgres; " + rename: false,
+		"CREATE DATABASE seqd_run TEMPLATE postgres":     false,
+	} {
+		answers := answersIn(t, newMemory(), NewDirectory(), "template1", strings.Split(statements, "; ")...)
+		got := strings.Join(answers, "\n")
+		if strings.Contains(got, "ERROR") != rejected || strings.Contains(got, "42939") != rejected {
+			t.Errorf("%s: got\n%s", statements, got)
+		}
+	}
 }
 
 func TestSessionLearnsThatItStaysBehind(t *testing.T) {

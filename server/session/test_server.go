@@ -120,6 +120,12 @@ func (e evaluator) UseLabel(enum *engine.Type, label *engine.Label) error {
 	return e.Tolerate(err)
 }
 
+// IsTestServer implements ddl.Session.
+func (x ddlSession) IsTestServer() bool { return x.s.session.isTestServer() }
+
+// isTestServer implements sessionHooks.
+func (s *Session) isTestServer() bool { return s.directory.TestServer }
+
 // MayDropOwnDatabase implements ddl.Session.
 func (x ddlSession) MayDropOwnDatabase(name string) bool { return x.s.session.mayDropOwnDatabase(name) }
 

@@ -375,7 +375,7 @@ func (s *executor) renameDatabase(r *parser.RenameStmt) (string, error) {
 		}
 
 		info.Name = r.NewName
-		return nil
+		return s.checkRunName(info)
 	})
 }
 

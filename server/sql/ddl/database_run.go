@@ -12,6 +12,17 @@ import (
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
 // makes that work while the two are the same database. See namespace.FindDatabase.
 
+// checkRunName allows only a test server to rename the default database to dbname.Run. A login to its old name evades
+// the authentication rules for the new one, and DROP DATABASE deletes nothing.
+func (s *executor) checkRunName(info *engine.DatabaseInfo) error {
+	if info.OID != engine.PostgresDatabase || info.Name != dbname.Run || s.IsTestServer() {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.ReservedName, "cannot rename the default database to \"%s\"", info.Name).
+		WithDetail("That name is reserved for the default database of seqd run.").
+		WithHint("Choose another name, or copy the database with CREATE DATABASE and its option TEMPLATE.")
+}
+
 // dropRenamedDefault only frees the name, and deletes nothing. Any role that could create the database again
 // may do that.
 func (s *executor) dropRenamedDefault(db *engine.Database, force bool) error {

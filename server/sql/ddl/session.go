@@ -43,6 +43,8 @@ type Catalog interface {
 	LabelAdded(enum, label engine.OID)
 	// MayDropOwnDatabase reports whether DROP DATABASE may drop the database to which the session is connected.
 	MayDropOwnDatabase(name string) bool
+	// IsTestServer reports whether the server is ephemeral and has no archive, like that of seqd run.
+	IsTestServer() bool
 	// IDs returns the server's value of --ids.
 	IDs() idrange.Mode
 	// Evaluator returns the session as package query needs it to resolve types and to evaluate
