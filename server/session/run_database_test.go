@@ -135,6 +135,22 @@ func TestSessionAppearsUnderItsLoginName(t *testing.T) {
 	}
 }
 
+func TestFunctionsAcceptTheOIDsOfBothNames(t *testing.T) {
+	const query = `SELECT count(*) FROM pg_database
+		WHERE has_database_privilege(oid, 'CONNECT') AND pg_database_size(oid) = pg_database_size(datname)`
+
+	for _, login := range []string{"postgres", "seqd_run"} {
+		if got := answersIn(t, renamedBackend(t), NewDirectory(), login, query); !slices.Contains(got, `DataRow "4"`) {
+			t.Errorf("a session in %s got %q", login, got)
+		}
+	}
+
+	got := answersIn(t, newMemory(), NewDirectory(), "postgres", "SELECT pg_database_size(6::oid) IS NULL")
+	if !slices.Contains(got, `DataRow "t"`) {
+		t.Errorf("without the rename, got %q", got)
+	}
+}
+
 // renamedBackend returns a backend whose default database has the name that seqd run gives it.
 func renamedBackend(t *testing.T) Backend {
 	backend := newMemory()

@@ -56,7 +56,7 @@ var privilegeKinds = []privilegeKind{
 		}
 		return d.OID, nil
 	}, func(s Session, oid engine.OID) object {
-		d, ok := s.Catalog().DatabaseByOID(oid)
+		d, ok := syscat.ListedDatabase(s.Catalog(), oid)
 		if !ok {
 			return object{}
 		}

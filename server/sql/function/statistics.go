@@ -124,7 +124,7 @@ func statistic(fn *builtin.Function) *Implementation {
 // databaseSize counts one page for each sequence, and one for the database itself: no database is
 // empty, and monitoring divides by its size.
 func databaseSize(s Session, c *Call, a []Value) (Value, error) {
-	find := func() (*engine.Database, bool) { return s.Catalog().DatabaseByOID(engine.OID(a[0].OID())) }
+	find := func() (*engine.Database, bool) { return syscat.ListedDatabase(s.Catalog(), engine.OID(a[0].OID())) }
 	if c.Fn.Args[0] == pgtypes.Name {
 		find = func() (*engine.Database, bool) { return namespace.FindDatabase(s.Catalog(), a[0].Text()) }
 	}

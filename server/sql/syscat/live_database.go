@@ -47,12 +47,16 @@ func SessionDatabase(env Env, database engine.OID, guest bool) engine.OID {
 	return database
 }
 
-func databaseByOID(env Env, key value) Rows {
-	stored := keyOID(key)
-	if stored == otherNameOID {
-		stored = engine.PostgresDatabase
+// ListedDatabase returns the database for an OID of pg_database.
+func ListedDatabase(c *engine.Catalog, listed engine.OID) (*engine.Database, bool) {
+	if db, ok := c.DatabaseByOID(engine.PostgresDatabase); ok && listed == otherNameOID && IsRenamedDefault(db) {
+		return db, true
 	}
-	return withOID(databases(env, found(env.Catalog().DatabaseByOID(stored))), 0, keyOID(key))
+	return c.DatabaseByOID(listed)
+}
+
+func databaseByOID(env Env, key value) Rows {
+	return withOID(databases(env, found(ListedDatabase(env.Catalog(), keyOID(key)))), 0, keyOID(key))
 }
 
 func databaseByName(env Env, key value) Rows {
