@@ -142,6 +142,58 @@ SELECT pg_advisory_lock(1)`)
 	}
 }
 
+// TestWriterStartsDuringTheConfirmation stops the run in its second read of the documents, after the snapshot.
+func TestWriterStartsDuringTheConfirmation(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		write, want string
+		assigned    int64
+	}{
+		"stays open": {"BEGIN; " + storeGap, "may be storing a number", 0},
+		"in a new table": {"CREATE TABLE u () INHERITS (t); COMMIT; BEGIN; INSERT INTO u VALUES (2, 'x', 'late')",
+			"may be storing a number", 0},
+		"commits":       {storeGap, `document "late" has just stored the number 2`, 1},
+		"same document": {"UPDATE t SET id = 2 WHERE r = 'w'", "seqd is past all stored IDs", 1},
+		"other table":   {"CREATE TABLE u (LIKE t); COMMIT; BEGIN; INSERT INTO u TABLE t", "seqd is past all stored IDs", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			// The first read leaves a lock in its session, by which the gate recognizes the second.
+			shop := tooltest.InPostgres(t, withGap+`CREATE FUNCTION gate() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
+IF current_query() NOT LIKE '%NULLS FIRST%' THEN RETURN true; END IF;
+IF pg_advisory_unlock(2) THEN PERFORM pg_advisory_xact_lock_shared(1); ELSE PERFORM pg_advisory_lock(2); END IF;
+RETURN true; END $$;
+SELECT pg_advisory_lock(1)`)
+			ids, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t WHERE (SELECT gate())"})
+
+			done := make(chan []byte, 1)
+			go func() {
+				out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
+				done <- out
+			}()
+
+			sqltest.Eventually(t, "the run is reading the documents again", func() bool {
+				return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
+			})
+
+			sqltest.Connect(t, shop.DSN()).Exec(c.write)
+			shop.Exec("SELECT pg_advisory_unlock(1)")
+			tooltest.WantLine(t, string(<-done), c.want)
+
+			if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != c.assigned {
+				t.Errorf("%d numbers were assigned", n)
+			}
+
+			if name == "commits" { // The next run has the remedy.
+				ids.Exec(suggestedDelete.FindString(tooltest.Seqd(t, 2, "advance", file)))
+				tooltest.Seqd(t, 0, "advance", file)
+			}
+		})
+	}
+}
+
 // The transactions of another database are invisible. That matters only if a number is assigned.
 func TestWarnsAboutRemoteWriters(t *testing.T) {
 	t.Parallel()

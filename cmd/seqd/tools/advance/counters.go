@@ -21,6 +21,7 @@ type comparison struct {
 	offset   uint64             // the sequence's key offset
 	load     func(record) error // receives the changes; nil in a check
 	loadPool func(record) error // receives the changes for job.passPool
+	noteGap  func(record) error // also receives the changes that fill a gap; can be nil
 
 	gapless   bool       // whether the records are documents
 	gaps      Gaps       // "" if a gap is a reason to refuse
@@ -36,8 +37,6 @@ type comparison struct {
 	longest         []keyMove      // the longest moves
 	unclaimed       unclaimed      // the numbers that keysJob.findRivals has yet to check
 	passedGenerator bool           // whether a key was moved past generated
-
-	filled map[slot]string // the gaps that are assigned, with the documents that receive them
 
 	key     string
 	started bool           // whether key is valid

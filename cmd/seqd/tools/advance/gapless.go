@@ -33,12 +33,6 @@ const maxWaiting = 250000
 // maxAssignments limits the assignments that a report lists.
 const maxAssignments = 100
 
-// slot is a number of a key.
-type slot struct {
-	key    string
-	number int64
-}
-
 // series is what the comparison knows about the documents of the current key.
 type series struct {
 	previous  record
@@ -275,15 +269,10 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		c.doubt(doubt.Error())
 	}
 
-	if c.filled == nil {
-		c.filled = map[slot]string{}
-	}
-
 	for range gaps {
 		gap := sequence.Skip(p, c.at, 1).LastValue
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
 		s.waiting = s.waiting[1:]
-		c.filled[slot{c.key, gap}] = assigned.Request
 		c.Assigned++
 
 		if c.listAll || len(c.Assignments) < maxAssignments {
@@ -291,6 +280,12 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		}
 		if err := c.change(assigned, stored); err != nil {
 			return err
+		}
+
+		if c.noteGap != nil {
+			if err := c.noteGap(assigned); err != nil {
+				return err
+			}
 		}
 	}
 

@@ -23,9 +23,9 @@ type keysJob struct {
 	entry    sequenceEntry
 	evidence *evidence
 	changes  changes
-	pools    changes         // for passPool
-	before   sequence.State  // the position of the ordinary counter
-	filled   map[slot]string // the gaps that the changes fill, with the documents that receive them
+	pools    changes        // for passPool
+	before   sequence.State // the position of the ordinary counter
+	filled   changes        // the changes that fill a gap
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -35,6 +35,7 @@ func newKeysJob(r *run, e sequenceEntry) *keysJob {
 		entry:   e,
 		changes: changes{spool: &r.spool},
 		pools:   changes{spool: &r.spool},
+		filled:  changes{spool: &r.spool},
 	}
 }
 
@@ -102,6 +103,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	c.load = j.changes.add
 	c.loadPool = j.pools.add
+	c.noteGap = j.filled.add
 	c.listAll = j.run.DryRun
 	c.gapless = j.entry.keys == gaplessKeys
 
@@ -127,8 +129,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	j.reportDoubts(c)
 
-	j.filled = c.filled
-	if len(j.filled) > 0 {
+	if j.Assigned > 0 {
 		if writer != "" {
 			return mayBeStoring(writer)
 		}
@@ -144,7 +145,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 	}
 
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
-	return errors.Join(j.changes.flush(), j.pools.flush())
+	return errors.Join(j.changes.flush(), j.pools.flush(), j.filled.flush())
 }
 
 // compare passes all records to a comparison.
@@ -259,6 +260,12 @@ func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 func (j *keysJob) verify(ctx context.Context) error {
 	j.evidence.awaitWriters(ctx)
 
+	if j.Assigned > 0 { // A gap is not the furthest number of its key, so the comparison ignores it.
+		if err := j.checkGaps(ctx); err != nil {
+			return err
+		}
+	}
+
 	c := j.newComparison(&Findings{})
 	if err := j.compare(ctx, c); err != nil || c.Status == OK {
 		return err
@@ -290,7 +297,7 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 }
 
 func (j *keysJob) advance(ctx context.Context) error {
-	if len(j.filled) > 0 {
+	if j.Assigned > 0 {
 		if err := j.confirmGaps(ctx); err != nil {
 			return err
 		}
@@ -300,18 +307,39 @@ func (j *keysJob) advance(ctx context.Context) error {
 }
 
 // confirmGaps returns a refusal unless the gaps that the job fills are still unused. A transaction can have started
-// since the job has waited for the writers, and verify would not notice its number, which is not the key's furthest.
+// since the job has waited for the writers, or can start during this read. If it also commits, only verify notices it.
 func (j *keysJob) confirmGaps(ctx context.Context) error {
 	if writer := j.evidence.awaitWriters(ctx); writer != "" {
 		return mayBeStoring(writer)
 	}
+	if err := j.checkGaps(ctx); err != nil {
+		return err
+	}
 
+	clear(j.evidence.footprints) // A table can have gained a partition.
+	if writer := j.evidence.awaitWriters(ctx); writer != "" {
+		return mayBeStoring(writer)
+	}
+
+	return nil
+}
+
+// checkGaps returns a refusal if a gap that the job fills is stored in another document than the one that receives it.
+func (j *keysJob) checkGaps(ctx context.Context) error {
 	k := j.queries()
 	k.documents = true
+
+	gaps := reader{changes: &j.filled} // They are in the same order as the documents.
 	return j.run.eachBatch(ctx, k, func(batch []record) error {
 		for _, r := range batch {
-			receiver, isFilled := j.filled[slot{r.Key, r.Number}]
-			if r.Numbered && isFilled && receiver != r.Request {
+			place := record{Key: r.Key, Number: r.Number, Numbered: r.Numbered}
+			gap, err := gaps.skipWhile(func(gap record) bool { return k.compare(gap, place) < 0 })
+			if err != nil {
+				return err
+			}
+
+			isFilled := gap != nil && r.Numbered && gap.Key == r.Key && gap.Number == r.Number
+			if isFilled && gap.Request != r.Request {
 				return j.run.stillWritten(fmt.Sprintf("key %s: document %s has just stored the number %d",
 					quoteKey(r.Key), quoteKey(r.Request), r.Number))
 			}

@@ -214,6 +214,29 @@ func TestGapIsStoredAfterTheRead(t *testing.T) {
 	l.want("SELECT nextval('s', 'k', 'w')", "[[4]]")
 }
 
+// The gaps fill more than one batch of the spool. Each key has two, and a descending series.
+func TestGapIsStoredAmongMany(t *testing.T) {
+	for step, want := range map[string]string{"advancing s": "[[0]]", "verifying s": "[[1]]"} {
+		t.Run(step, func(t *testing.T) {
+			l := newFixture(t, "CREATE SEQUENCE s INCREMENT -5 WITH (retain = 'forever')")
+			l.sql(l.shop, "CREATE TABLE t (k text, r text, n int); INSERT INTO t VALUES ('999', 'v', -6)")
+
+			const entry = `  s: {keys: gapless, queries-without-key: none, queries: {a: ["TABLE t",
+    "SELECT k::text, r, n FROM generate_series(1, 5100) k, (VALUES ('a', -1), ('d', -16), ('v', NULL), ('w', NULL)) d (r, n)
+    WHERE (k, r) <> (999, 'v')"]}}
+`
+			store := func(_, _ int, current string) {
+				if current == step {
+					l.sql(l.shop, "INSERT INTO t VALUES ('998', 'v', -6), ('999', 'late', -11)")
+				}
+			}
+
+			l.run(Options{Gaps: FillGaps, Progress: store}, entry, `document "late" has just stored the number -11`)
+			l.want("SELECT count(*) FROM sequence_requests WHERE key = '999' AND request = 'w'", want)
+		})
+	}
+}
+
 // A document that was rolled back leaves a request that no query returns.
 func TestRivalRequestIsFoundBeforeTheLoad(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")

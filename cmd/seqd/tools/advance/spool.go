@@ -48,10 +48,9 @@ func (c *changes) flush() error {
 // each calls visit with the records, in batches.
 func (c *changes) each(visit func([]record) error) error {
 	for _, offset := range c.offsets {
-		var batch []record
-		section := io.NewSectionReader(c.spool.file, offset, c.spool.size-offset)
-		if err := gob.NewDecoder(section).Decode(&batch); err != nil {
-			return fmt.Errorf("cannot read a temporary file: %w", err)
+		batch, err := c.spool.read(offset)
+		if err != nil {
+			return err
 		}
 
 		if err := visit(batch); err != nil {
@@ -60,6 +59,44 @@ func (c *changes) each(visit func([]record) error) error {
 	}
 
 	return nil
+}
+
+// reader reads flushed changes in order, and holds one batch at a time.
+type reader struct {
+	changes *changes
+	batches int      // number of batches that have been read
+	rest    []record // the remaining records of the last one
+}
+
+// skipWhile discards records for as long as skip returns true. It returns the first remaining record, or nil.
+func (r *reader) skipWhile(skip func(record) bool) (first *record, err error) {
+	for {
+		for ; len(r.rest) > 0; r.rest = r.rest[1:] {
+			if !skip(r.rest[0]) {
+				return &r.rest[0], nil
+			}
+		}
+
+		if r.batches == len(r.changes.offsets) {
+			return nil, nil
+		}
+
+		r.rest, err = r.changes.spool.read(r.changes.offsets[r.batches])
+		if err != nil {
+			return nil, err
+		}
+		r.batches++
+	}
+}
+
+// read returns the batch that starts at an offset.
+func (s *spool) read(offset int64) (batch []record, err error) {
+	section := io.NewSectionReader(s.file, offset, s.size-offset)
+	if err := gob.NewDecoder(section).Decode(&batch); err != nil {
+		return nil, fmt.Errorf("cannot read a temporary file: %w", err)
+	}
+
+	return batch, nil
 }
 
 // write appends a batch to the file, and returns the offset at which it starts.
