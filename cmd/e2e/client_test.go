@@ -134,7 +134,7 @@ func TestPsql(t *testing.T) {
 		cmd.Stdin = strings.NewReader(stdin)
 
 		out, err := cmd.CombinedOutput()
-		text := strings.ReplaceAll(string(out), port, "PORT")
+		text := strings.NewReplacer(`port "`+port, `port "PORT`, "port "+port, "port PORT").Replace(string(out))
 		if err != nil {
 			text += fmt.Sprintf("(%v)\n", err)
 		}
