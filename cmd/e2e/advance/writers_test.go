@@ -100,6 +100,26 @@ func TestOpenTransactionInAnUnexaminedDatabase(t *testing.T) {
 	tooltest.WantLine(t, out, "error: s: ", "may be storing a number")
 }
 
+// fillAroundWrite runs seqd advance until a query waits for the advisory lock 1, which shop holds. It then executes
+// write in another session, releases the lock, and returns the command's output.
+func fillAroundWrite(t *testing.T, shop *tooltest.Database, file, write string) string {
+	t.Helper()
+
+	done := make(chan []byte, 1)
+	go func() {
+		out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
+		done <- out
+	}()
+
+	sqltest.Eventually(t, "the run is reading the documents", func() bool {
+		return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
+	})
+
+	sqltest.Connect(t, shop.DSN()).Exec(write)
+	shop.Exec("SELECT pg_advisory_unlock(1)")
+	return string(<-done)
+}
+
 // TestWriterStartsDuringTheRead stops the run in the query that finds the gap, after its snapshot.
 func TestWriterStartsDuringTheRead(t *testing.T) {
 	t.Parallel()
@@ -121,19 +141,7 @@ IF current_query() LIKE '%NULLS FIRST%' THEN PERFORM pg_advisory_xact_lock_share
 SELECT pg_advisory_lock(1)`)
 			ids, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t WHERE gate()"})
 
-			done := make(chan []byte, 1)
-			go func() {
-				out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
-				done <- out
-			}()
-
-			sqltest.Eventually(t, "the run is reading the documents", func() bool {
-				return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
-			})
-
-			sqltest.Connect(t, shop.DSN()).Exec(c.write)
-			shop.Exec("SELECT pg_advisory_unlock(1)")
-			tooltest.WantLine(t, string(<-done), c.want)
+			tooltest.WantLine(t, fillAroundWrite(t, shop, file, c.write), c.want)
 
 			if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != c.assigned {
 				t.Errorf("%d numbers were assigned", n)
@@ -168,19 +176,7 @@ RETURN true; END $$;
 SELECT pg_advisory_lock(1)`)
 			ids, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t WHERE (SELECT gate())"})
 
-			done := make(chan []byte, 1)
-			go func() {
-				out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
-				done <- out
-			}()
-
-			sqltest.Eventually(t, "the run is reading the documents again", func() bool {
-				return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
-			})
-
-			sqltest.Connect(t, shop.DSN()).Exec(c.write)
-			shop.Exec("SELECT pg_advisory_unlock(1)")
-			tooltest.WantLine(t, string(<-done), c.want)
+			tooltest.WantLine(t, fillAroundWrite(t, shop, file, c.write), c.want)
 
 			if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != c.assigned {
 				t.Errorf("%d numbers were assigned", n)
@@ -203,6 +199,7 @@ func TestWarnsAboutRemoteWriters(t *testing.T) {
 CREATE SERVER remote FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '127.0.0.1', port '%d', dbname '%s');
 CREATE USER MAPPING FOR PUBLIC SERVER remote OPTIONS (user 'postgres', password_required 'false');
 IMPORT FOREIGN SCHEMA public FROM SERVER remote INTO public; CREATE TABLE copied AS TABLE t;
+CREATE MATERIALIZED VIEW materialized AS TABLE copied;
 CREATE FUNCTION linked() RETURNS SETOF t SECURITY DEFINER LANGUAGE sql
 AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, remote.Port, remote.Name, remote.DSN()))
 
@@ -210,6 +207,7 @@ AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, r
 		"foreign_table": "SELECT k, r, id FROM t",
 		"with_dblink":   "SELECT k, r, id FROM linked()",
 		"local_table":   "SELECT k, r, id FROM copied",
+		"local_view":    "SELECT k, r, id FROM materialized",
 		"no_gap":        "SELECT k, r, id FROM t WHERE r <> 'q'",
 	})
 
@@ -217,6 +215,7 @@ AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, r
 	out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
 	tooltest.WantLine(t, out, "warning: foreign_table: ", warning)
 	tooltest.WantLine(t, out, "warning: with_dblink: ", warning)
+	tooltest.WantLine(t, out, "warning: local_view: ", "materialized view, which may lack the latest IDs")
 	if strings.Count(out, warning) != 2 {
 		t.Errorf("false alarm:\n%s", out)
 	}

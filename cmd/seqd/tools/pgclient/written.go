@@ -60,9 +60,10 @@ type Table struct {
 	IsForeign bool
 }
 
-// lockedTablesSQL lists the ordinary and foreign tables that the session has locked, apart from the catalogs.
+// lockedTablesSQL lists the tables, foreign tables and materialized views that the session has locked, apart from the
+// catalogs.
 const lockedTablesSQL = `SELECT oid, relkind = 'f' FROM pg_class
-WHERE relkind IN ('r', 'f') AND relnamespace <> 'pg_catalog'::regnamespace
+WHERE relkind IN ('r', 'f', 'm') AND relnamespace <> 'pg_catalog'::regnamespace
 AND oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid())`
 
 // TablesRead runs a written query in PostgreSQL, and discards its result. It returns the tables that the query has
