@@ -53,7 +53,8 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 
 		fmt.Fprintf(&commands, "  seqd %s --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
 			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n",
-			remoteClientFlags(cfg.Dir), peers[i], path(certFile), path(keyFile), path(certs.CACert), joinFlags(peers))
+			remoteClientFlags(cfg.Dir), phrase.ShellPath(peers[i]),
+			path(certFile), path(keyFile), path(certs.CACert), joinFlags(peers))
 	}
 
 	if _, err := os.Stat(filepath.Join(cfg.Dir, certs.ServerCert)); err != nil {

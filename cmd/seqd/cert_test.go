@@ -61,6 +61,25 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 }
 
 // TestRenewalKeepsOwnership covers both ways to give a server its key: it owns the directory, or only the key.
+// A shell takes the brackets of an IPv6 address for a pattern, and zsh rejects a pattern that matches no file.
+func TestNodeCommandsQuoteIPv6(t *testing.T) {
+	var out strings.Builder
+	cfg := &config.Cert{Dir: t.TempDir(), Days: 1, ClusterNode: []string{"2001:db8::1", "192.0.2.2"}}
+	if err := makeCertificates(cfg, &out); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, want := range []string{
+		" --cluster-advertise '[2001:db8::1]:5533' ",
+		" --cluster-advertise 192.0.2.2:5533 ",
+		" --join '[2001:db8::1]:5533,192.0.2.2:5533' ",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no start command has%s:\n%s", want, &out)
+		}
+	}
+}
+
 func TestRenewalKeepsOwnership(t *testing.T) {
 	otheruser.Require(t)
 
