@@ -20,16 +20,10 @@ func IsRenamedDefault(db *engine.Database) bool {
 	return db.Name == dbname.Run && db.OID == engine.PostgresDatabase
 }
 
-// isGuest reports whether the session has asked for the renamed default database by its old name.
-func isGuest(env Env) bool {
-	s, ok := env.(interface{ IsGuest() bool })
-	return ok && s.IsGuest()
-}
-
 // CurrentDatabaseName returns the result of current_database().
 func CurrentDatabaseName(env Env) string {
 	db := env.Database()
-	if IsRenamedDefault(db) && isGuest(env) {
+	if IsRenamedDefault(db) && env.IsGuest() {
 		return dbname.Default
 	}
 	return db.Name
@@ -38,7 +32,7 @@ func CurrentDatabaseName(env Env) string {
 // SessionDatabase returns the OID that pg_database shows for the database of any session. The argument guest reports
 // whether that session has used the old name of the default database.
 func SessionDatabase(env Env, database engine.OID, guest bool) engine.OID {
-	if guest == isGuest(env) {
+	if guest == env.IsGuest() {
 		return database
 	}
 	if db, ok := env.Catalog().DatabaseByOID(database); ok && IsRenamedDefault(db) {

@@ -22,6 +22,8 @@ type value = pgtypes.Value
 type Env interface {
 	Catalog() *engine.Catalog
 	Database() *engine.Database
+	// IsGuest reports whether the client has asked for the renamed default database by its old name.
+	IsGuest() bool
 }
 
 // Rows is an iterator. Each call fills row with the next row, or returns false after the last one.
