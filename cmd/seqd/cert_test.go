@@ -60,7 +60,6 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 	}
 }
 
-// TestRenewalKeepsOwnership covers both ways to give a server its key: it owns the directory, or only the key.
 // A shell takes the brackets of an IPv6 address for a pattern, and zsh rejects a pattern that matches no file.
 func TestNodeCommandsQuoteIPv6(t *testing.T) {
 	var out strings.Builder
@@ -80,6 +79,7 @@ func TestNodeCommandsQuoteIPv6(t *testing.T) {
 	}
 }
 
+// TestRenewalKeepsOwnership covers both ways to give a server its key: it owns the directory, or only the key.
 func TestRenewalKeepsOwnership(t *testing.T) {
 	otheruser.Require(t)
 
