@@ -100,89 +100,78 @@ func TestOpenTransactionInAnUnexaminedDatabase(t *testing.T) {
 	tooltest.WantLine(t, out, "error: s: ", "may be storing a number")
 }
 
-// fillAroundWrite runs seqd advance until a query waits for the advisory lock 1, which shop holds. It then executes
-// write in another session, releases the lock, and returns the command's output.
-func fillAroundWrite(t *testing.T, shop *tooltest.Database, file, write string) string {
-	t.Helper()
+// gateSQL creates a function that makes one read of the documents wait for the advisory lock 1, after its snapshot.
+// Each read leaves another lock in its session, by which the function counts them.
+const gateSQL = `CREATE FUNCTION gate() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE n int := 1 + (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid());
+BEGIN
+IF current_query() NOT LIKE '%%NULLS FIRST%%' THEN RETURN true; END IF;
+PERFORM pg_advisory_lock(0, n);
+IF n = %d THEN PERFORM pg_advisory_xact_lock_shared(1); END IF;
+RETURN true; END $$`
 
-	done := make(chan []byte, 1)
-	go func() {
-		out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
-		done <- out
-	}()
-
-	sqltest.Eventually(t, "the run is reading the documents", func() bool {
-		return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
-	})
-
-	sqltest.Connect(t, shop.DSN()).Exec(write)
-	shop.Exec("SELECT pg_advisory_unlock(1)")
-	return string(<-done)
-}
-
-// TestWriterStartsDuringTheRead stops the run in the query that finds the gap, after its snapshot.
-func TestWriterStartsDuringTheRead(t *testing.T) {
+// TestWriterStartsDuringARead stops the run in each of its reads of the documents, and then starts a transaction.
+func TestWriterStartsDuringARead(t *testing.T) {
 	t.Parallel()
 
+	// The run finds the gap in its first read. It confirms the gap before it loads it, and again afterward.
+	const finding, confirming, verifying = 1, 2, 3
+	const (
+		keepOpen     = "BEGIN; " + storeGap
+		inNewTable   = "CREATE TABLE u () INHERITS (t); COMMIT; BEGIN; INSERT INTO u VALUES (2, 'x', 'late')"
+		sameDocument = "UPDATE t SET id = 2 WHERE r = 'w'"
+		newDocument  = "INSERT INTO t VALUES (NULL, 'x', 'new')"
+		inOtherTable = "CREATE TABLE u (LIKE t); COMMIT; BEGIN; INSERT INTO u TABLE t"
+
+		isOpen   = "may be storing a number"
+		isStored = `document "late" has just stored the number 2`
+		isSafe   = "seqd is past all stored IDs"
+	)
+
 	for name, c := range map[string]struct {
+		read        int
 		write, want string
 		assigned    int64
 	}{
-		"stays open":       {"BEGIN; " + storeGap, "may be storing a number", 0},
-		"commits":          {storeGap, `document "late" has just stored the number 2`, 0},
-		"same document":    {"UPDATE t SET id = 2 WHERE r = 'w'", "seqd is past all stored IDs", 1},
-		"waiting document": {"INSERT INTO t VALUES (NULL, 'x', 'new')", "seqd is past all stored IDs", 1},
+		"finding, stays open":        {finding, keepOpen, isOpen, 0},
+		"finding, commits":           {finding, storeGap, isStored, 0},
+		"finding, same document":     {finding, sameDocument, isSafe, 1},
+		"finding, waiting document":  {finding, newDocument, isSafe, 1},
+		"confirming, stays open":     {confirming, keepOpen, isOpen, 0},
+		"confirming, in a new table": {confirming, inNewTable, isOpen, 0},
+		"confirming, commits":        {confirming, storeGap, isStored, 1},
+		"confirming, same document":  {confirming, sameDocument, isSafe, 1},
+		"confirming, other table":    {confirming, inOtherTable, isSafe, 1},
+		"verifying, stays open":      {verifying, keepOpen, isOpen, 1},
+		"verifying, other table":     {verifying, inOtherTable, isSafe, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			shop := tooltest.InPostgres(t, withGap+`CREATE FUNCTION gate() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
-IF current_query() LIKE '%NULLS FIRST%' THEN PERFORM pg_advisory_xact_lock_shared(1); END IF; RETURN true; END $$;
-SELECT pg_advisory_lock(1)`)
-			ids, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t WHERE gate()"})
-
-			tooltest.WantLine(t, fillAroundWrite(t, shop, file, c.write), c.want)
-
-			if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != c.assigned {
-				t.Errorf("%d numbers were assigned", n)
-			}
-		})
-	}
-}
-
-// TestWriterStartsDuringTheConfirmation stops the run in its second read of the documents, after the snapshot.
-func TestWriterStartsDuringTheConfirmation(t *testing.T) {
-	t.Parallel()
-
-	for name, c := range map[string]struct {
-		write, want string
-		assigned    int64
-	}{
-		"stays open": {"BEGIN; " + storeGap, "may be storing a number", 0},
-		"in a new table": {"CREATE TABLE u () INHERITS (t); COMMIT; BEGIN; INSERT INTO u VALUES (2, 'x', 'late')",
-			"may be storing a number", 0},
-		"commits":       {storeGap, `document "late" has just stored the number 2`, 1},
-		"same document": {"UPDATE t SET id = 2 WHERE r = 'w'", "seqd is past all stored IDs", 1},
-		"other table":   {"CREATE TABLE u (LIKE t); COMMIT; BEGIN; INSERT INTO u TABLE t", "seqd is past all stored IDs", 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-
-			// The first read leaves a lock in its session, by which the gate recognizes the second.
-			shop := tooltest.InPostgres(t, withGap+`CREATE FUNCTION gate() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
-IF current_query() NOT LIKE '%NULLS FIRST%' THEN RETURN true; END IF;
-IF pg_advisory_unlock(2) THEN PERFORM pg_advisory_xact_lock_shared(1); ELSE PERFORM pg_advisory_lock(2); END IF;
-RETURN true; END $$;
-SELECT pg_advisory_lock(1)`)
+			shop := tooltest.InPostgres(t, withGap+fmt.Sprintf(gateSQL, c.read)+"; SELECT pg_advisory_lock(1)")
 			ids, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t WHERE (SELECT gate())"})
 
-			tooltest.WantLine(t, fillAroundWrite(t, shop, file, c.write), c.want)
+			done := make(chan []byte, 1)
+			go func() {
+				out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
+				done <- out
+			}()
+
+			sqltest.Eventually(t, "the run is reading the documents", func() bool {
+				return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
+			})
+
+			writer := sqltest.Connect(t, shop.DSN())
+			writer.Exec(c.write)
+			shop.Exec("SELECT pg_advisory_unlock(1)")
+			tooltest.WantLine(t, string(<-done), c.want)
 
 			if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != c.assigned {
 				t.Errorf("%d numbers were assigned", n)
 			}
 
-			if name == "commits" { // The next run has the remedy.
+			if c.want != isSafe && c.assigned > 0 { // The next run has the remedy.
+				writer.Exec("COMMIT")
 				ids.Exec(suggestedDelete.FindString(tooltest.Seqd(t, 2, "advance", file)))
 				tooltest.Seqd(t, 0, "advance", file)
 			}
@@ -199,7 +188,6 @@ func TestWarnsAboutRemoteWriters(t *testing.T) {
 CREATE SERVER remote FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '127.0.0.1', port '%d', dbname '%s');
 CREATE USER MAPPING FOR PUBLIC SERVER remote OPTIONS (user 'postgres', password_required 'false');
 IMPORT FOREIGN SCHEMA public FROM SERVER remote INTO public; CREATE TABLE copied AS TABLE t;
-CREATE MATERIALIZED VIEW materialized AS TABLE copied;
 CREATE FUNCTION linked() RETURNS SETOF t SECURITY DEFINER LANGUAGE sql
 AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, remote.Port, remote.Name, remote.DSN()))
 
@@ -207,7 +195,6 @@ AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, r
 		"foreign_table": "SELECT k, r, id FROM t",
 		"with_dblink":   "SELECT k, r, id FROM linked()",
 		"local_table":   "SELECT k, r, id FROM copied",
-		"local_view":    "SELECT k, r, id FROM materialized",
 		"no_gap":        "SELECT k, r, id FROM t WHERE r <> 'q'",
 	})
 
@@ -215,7 +202,6 @@ AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, r
 	out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
 	tooltest.WantLine(t, out, "warning: foreign_table: ", warning)
 	tooltest.WantLine(t, out, "warning: with_dblink: ", warning)
-	tooltest.WantLine(t, out, "warning: local_view: ", "materialized view, which may lack the latest IDs")
 	if strings.Count(out, warning) != 2 {
 		t.Errorf("false alarm:\n%s", out)
 	}
@@ -223,4 +209,32 @@ AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, r
 	// As the warning says, another run finds a transaction that has committed since.
 	remote.Exec(storeGap)
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "error: ", "foreign_table", "DELETE FROM")
+}
+
+// A materialized view lacks the documents that were stored after its last refresh.
+func TestWarnsOnceAboutMaterializedViews(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, withGap+`CREATE MATERIALIZED VIEW m AS TABLE t;
+CREATE FUNCTION f() RETURNS SETOF m LANGUAGE plpgsql AS 'BEGIN RETURN QUERY TABLE m; END'`)
+	_, file := gaplessFile(t, shop, map[string]string{
+		"direct": "SELECT k, r, id FROM m",
+		"hidden": "SELECT k, r, id FROM f()",
+		"fresh":  "SELECT k, r, id FROM t",
+	})
+
+	const warning = "a materialized view, which may lack"
+	out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
+	tooltest.WantLine(t, out, "warning: direct: ", warning)
+	tooltest.WantLine(t, out, "warning: hidden: ", warning)
+	if strings.Count(out, warning) != 2 || strings.Contains(out, "another database") {
+		t.Errorf("false alarm:\n%s", out)
+	}
+
+	// As the warning says, a run that reads the table finds such a document.
+	shop.Exec(storeGap)
+	text, err := os.ReadFile(file)
+	must.OK(t, err)
+	must.OK(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(text), "FROM f()", "FROM t")), 0))
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "error: ", "hidden", "DELETE FROM")
 }

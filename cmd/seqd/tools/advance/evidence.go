@@ -26,6 +26,7 @@ import (
 //	It is, and gaps would be filled.                       Fail.                 keys.go
 //	A gap has been stored since it was found.              Fail.                 keys.go
 //	Gaps are filled, and a table is in another database.   Warn.                 writers.go
+//	They are, and a query hides a materialized view.       Warn.                 writers.go
 //	A standby has not replayed what it has received.       Wait, and fail.       writers.go
 //	A source is a standby.                                 Warn.                 source.go
 //	Row security could hide rows.                          Fail.                 pgclient

@@ -133,7 +133,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 		if writer != "" {
 			return mayBeStoring(writer)
 		}
-		e.warnAboutRemoteWriters(ctx)
+		e.warnAboutHiddenNumbers(ctx)
 	}
 
 	if err := j.checkLoad(ctx, c); err != nil {
@@ -258,12 +258,11 @@ func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 }
 
 func (j *keysJob) verify(ctx context.Context) error {
-	j.evidence.awaitWriters(ctx)
-
-	if j.Assigned > 0 { // A gap is not the furthest number of its key, so the comparison ignores it.
-		if err := j.checkGaps(ctx); err != nil {
-			return err
-		}
+	// A gap is not the furthest number of its key, so the comparison ignores it.
+	if j.Assigned == 0 {
+		j.evidence.awaitWriters(ctx)
+	} else if err := j.confirmGaps(ctx); err != nil {
+		return err
 	}
 
 	c := j.newComparison(&Findings{})
@@ -307,7 +306,8 @@ func (j *keysJob) advance(ctx context.Context) error {
 }
 
 // confirmGaps returns a refusal unless the gaps that the job fills are still unused. A transaction can have started
-// since the job has waited for the writers, or can start during this read. If it also commits, only verify notices it.
+// since the job has waited for the writers, or can start during this read. If it also commits during the read, only
+// another call notices it, so the job calls confirmGaps both before and after it loads the gaps.
 func (j *keysJob) confirmGaps(ctx context.Context) error {
 	if writer := j.evidence.awaitWriters(ctx); writer != "" {
 		return mayBeStoring(writer)
@@ -352,7 +352,7 @@ func (j *keysJob) checkGaps(ctx context.Context) error {
 
 // mayBeStoring returns the refusal to fill gaps while a transaction is open.
 func mayBeStoring(writer string) error {
-	return refuse("%s may be storing a number that would be assigned to another document. Run the command again when it has ended",
+	return refuse("%s may be storing a number that this run assigns to another document. Run the command again when it has ended",
 		writer)
 }
 

@@ -23,6 +23,8 @@ type footprint struct {
 	unknown bool // whether a query has failed, so that any table can belong to it
 	// remote is a query that reads a foreign table, or no table at all, as with dblink. It is nil if there is none.
 	remote *query
+	// stale is a query that reads a materialized view about which warnAboutColumn has not warned, or nil.
+	stale *query
 }
 
 func (f *footprint) includes(w writer) bool { return f.unknown || f.tables[w.oid] }
@@ -57,6 +59,13 @@ func (e *evidence) footprint(ctx context.Context, database string, s *source) *f
 		for _, t := range tables {
 			f.tables[t.OID] = true
 			isRemote = isRemote || t.IsForeign
+
+			isTraced := slices.ContainsFunc(e.columns, func(c *column) bool {
+				return c.query.database == database && c.oid == t.OID
+			})
+			if t.IsMaterialized && !isTraced {
+				f.stale = &q
+			}
 		}
 		if isRemote {
 			f.remote = &q
@@ -102,10 +111,16 @@ func (e *evidence) awaitWriters(ctx context.Context) (open string) {
 	return open
 }
 
-// warnAboutRemoteWriters warns if awaitWriters cannot see a transaction that is storing an assigned number.
-func (e *evidence) warnAboutRemoteWriters(ctx context.Context) {
+// warnAboutHiddenNumbers warns if a document could have an assigned number that neither the queries nor the locks show.
+func (e *evidence) warnAboutHiddenNumbers(ctx context.Context) {
 	e.eachPostgres(ctx, func(database string, s *source) {
-		if q := e.footprint(ctx, database, s).remote; q != nil {
+		f := e.footprint(ctx, database, s)
+		if q := f.stale; q != nil {
+			e.warn("the query on line %d reads a materialized view, which may lack a document that has an assigned number. "+
+				"Read its tables instead, and run the command again before the applications start", q.line)
+		}
+
+		if q := f.remote; q != nil {
 			e.warn("the query on line %d seems to read another database, where an open transaction could be storing an assigned number. "+
 				"Add that database to the file, or run the command again when it has no open transactions, before the applications start", q.line)
 		}

@@ -56,13 +56,13 @@ func (c *Conn) endWritten(ctx context.Context) {
 
 // Table is a table that a query has read.
 type Table struct {
-	OID       uint32
-	IsForeign bool
+	OID                       uint32
+	IsForeign, IsMaterialized bool
 }
 
 // lockedTablesSQL lists the tables, foreign tables and materialized views that the session has locked, apart from the
 // catalogs.
-const lockedTablesSQL = `SELECT oid, relkind = 'f' FROM pg_class
+const lockedTablesSQL = `SELECT oid, relkind = 'f', relkind = 'm' FROM pg_class
 WHERE relkind IN ('r', 'f', 'm') AND relnamespace <> 'pg_catalog'::regnamespace
 AND oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid())`
 
@@ -84,7 +84,7 @@ func (c *Conn) TablesRead(ctx context.Context, sql pgsql.Text) (tables []Table, 
 
 	var t Table
 	rows, err := c.conn.Query(ctx, lockedTablesSQL)
-	err = each(rows, err, []any{&t.OID, &t.IsForeign}, func() { tables = append(tables, t) })
+	err = each(rows, err, []any{&t.OID, &t.IsForeign, &t.IsMaterialized}, func() { tables = append(tables, t) })
 	return tables, err
 }
 
