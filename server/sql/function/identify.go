@@ -61,7 +61,7 @@ func identify(s Session, class uint32, oid engine.OID, part int64) (identity, er
 		name, _ := namespace.RoleName(s, oid)
 		return named("role", name), nil
 	case 1262:
-		if db, ok := s.Catalog().DatabaseByOID(oid); ok {
+		if db, ok := syscat.ListedDatabase(s.Catalog(), oid); ok {
 			return named("database", db.Name), nil
 		}
 		return identity{kind: "database"}, nil

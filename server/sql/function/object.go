@@ -6,6 +6,7 @@ import (
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/syscat"
 )
 
 func init() {
@@ -80,7 +81,7 @@ func objectText(s Session, class, oid uint32, part int64) string {
 			return "role " + name
 		}
 	case 1262:
-		if db, ok := s.Catalog().DatabaseByOID(engine.OID(oid)); ok {
+		if db, ok := syscat.ListedDatabase(s.Catalog(), engine.OID(oid)); ok {
 			return "database " + db.Name
 		}
 	case 2606:

@@ -9,6 +9,7 @@ import (
 	"seqd/server/sql/function"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/syscat"
 )
 
 // Test tools update a few columns of the system catalogs directly. They mark template databases in pg_database, and
@@ -131,7 +132,7 @@ func (c *changer) updateCatalog() error {
 
 func storeDatabase(s Session, row catalogRow) (bool, error) {
 	tx := s.Changes()
-	db, ok := tx.Catalog().DatabaseByOID(row.oid)
+	db, ok := syscat.ListedDatabase(tx.Catalog(), row.oid)
 	if !ok {
 		return false, nil
 	}
