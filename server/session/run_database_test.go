@@ -31,7 +31,7 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"DROP DATABASE postgres":                                                     "55006",
 		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
 	} {
-		answers := answersIn(t, renamedBackend(t), NewDirectory(), "postgres", strings.Split(statements, "; ")...)
+		answers := answersIn(t, renamedBackend(t), testDirectory(), "postgres", strings.Split(statements, "; ")...)
 
 		got := strings.Join(answers, "\n")
 		last := answers[len(answers)-2] // ReadyForQuery follows it.
@@ -69,7 +69,7 @@ func TestCreatingRunDatabaseKeepsItsContents(t *testing.T) {
 		table + "CREATE ROLE r CREATEDB; SET ROLE r; " + create:                      {refused},
 		table + "CREATE DATABASE a TEMPLATE postgres; " + create + " TEMPLATE a":     {refused},
 	} {
-		answers := answersIn(t, renamedBackend(t), NewDirectory(), "postgres", strings.Split(statements, "; ")...)
+		answers := answersIn(t, renamedBackend(t), testDirectory(), "postgres", strings.Split(statements, "; ")...)
 		got := slices.DeleteFunc(answers, func(answer string) bool {
 			return !strings.HasPrefix(answer, "NOTICE") && !strings.HasPrefix(answer, "ERROR")
 		})
@@ -110,7 +110,7 @@ func TestQualifiedNamesAcceptBothNames(t *testing.T) {
 			script = append(script, strings.ReplaceAll(sql, "DB", c.qualifier))
 		}
 
-		got := strings.Join(answersIn(t, renamedBackend(t), NewDirectory(), c.login, script...), "\n")
+		got := strings.Join(answersIn(t, renamedBackend(t), testDirectory(), c.login, script...), "\n")
 		if strings.Count(got, "ERROR") != c.errors {
 			t.Errorf("%+v: got\n%s", c, got)
 		}
@@ -127,7 +127,7 @@ func TestSessionAppearsUnderItsLoginName(t *testing.T) {
 		(SELECT count(*) FROM pg_database WHERE datname = 'seqd_run')`
 
 	for _, login := range []string{"postgres", "seqd_run", "template1"} {
-		answers := answersIn(t, renamedBackend(t), NewDirectory(), login, "SELECT pg_advisory_lock(1)", query)
+		answers := answersIn(t, renamedBackend(t), testDirectory(), login, "SELECT pg_advisory_lock(1)", query)
 		want := strings.Repeat(` "`+login+`"`, 5) + ` "4" "1" "1"`
 		if got := strings.Join(answers, "\n"); !strings.Contains(got, want) {
 			t.Errorf("got %s, want%s", got, want)
@@ -137,15 +137,22 @@ func TestSessionAppearsUnderItsLoginName(t *testing.T) {
 
 func TestFunctionsAcceptTheOIDsOfBothNames(t *testing.T) {
 	const query = `SELECT count(*) FROM pg_database
-		WHERE has_database_privilege(oid, 'CONNECT') AND pg_database_size(oid) = pg_database_size(datname)`
+		WHERE has_database_privilege(oid, 'CONNECT') AND pg_database_size(oid) = pg_database_size(datname)
+		AND pg_describe_object(1262, oid, 0) IS NOT NULL AND (pg_identify_object(1262, oid, 0)).name IS NOT NULL`
 
 	for _, login := range []string{"postgres", "seqd_run"} {
-		if got := answersIn(t, renamedBackend(t), NewDirectory(), login, query); !slices.Contains(got, `DataRow "4"`) {
+		if got := answersIn(t, renamedBackend(t), testDirectory(), login, query); !slices.Contains(got, `DataRow "4"`) {
 			t.Errorf("a session in %s got %q", login, got)
 		}
 	}
 
-	got := answersIn(t, newMemory(), NewDirectory(), "postgres", "SELECT pg_database_size(6::oid) IS NULL")
+	const update = "UPDATE pg_database SET datconnlimit = 5 WHERE datname = 'postgres'"
+	got := answersIn(t, renamedBackend(t), testDirectory(), "seqd_run", update)
+	if !slices.Contains(got, "CommandComplete UPDATE 1") {
+		t.Errorf("the update of the other name got %q", got)
+	}
+
+	got = answersIn(t, newMemory(), NewDirectory(), "postgres", "SELECT pg_database_size(6::oid) IS NULL")
 	if !slices.Contains(got, `DataRow "t"`) {
 		t.Errorf("without the rename, got %q", got)
 	}
@@ -154,10 +161,60 @@ func TestFunctionsAcceptTheOIDsOfBothNames(t *testing.T) {
 // renamedBackend returns a backend whose default database has the name that seqd run gives it.
 func renamedBackend(t *testing.T) Backend {
 	backend := newMemory()
+	answersIn(t, backend, testDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+	return backend
+}
+
+// testDirectory returns the Directory of a test server.
+func testDirectory() *Directory {
 	directory := NewDirectory()
 	directory.TestServer = true
-	answersIn(t, backend, directory, "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
-	return backend
+	return directory
+}
+
+// A restore can bring the renamed default database to a real server.
+func TestRealServerReallyDropsRenamedDefault(t *testing.T) {
+	answers := answersIn(t, renamedBackend(t), NewDirectory(), "template1",
+		"CREATE ROLE r CREATEDB", "SET ROLE r", "DROP DATABASE seqd_run",
+		"RESET ROLE", "DROP DATABASE seqd_run", "SELECT count(*) FROM pg_database")
+
+	got := strings.Join(answers, "\n")
+	if strings.Count(got, "ERROR") != 1 || !strings.Contains(got, "42501") || !strings.Contains(got, `DataRow "2"`) {
+		t.Errorf("got\n%s", got)
+	}
+}
+
+func TestRealServerWarnsOnceAboutLoginsToOldName(t *testing.T) {
+	followedHint := renamedBackend(t)
+	answersIn(t, followedHint, NewDirectory(), "template1", "ALTER DATABASE seqd_run RENAME TO postgres")
+
+	for name, c := range map[string]struct {
+		backend   Backend
+		directory *Directory
+		database  string
+		warnings  int
+	}{
+		"old name":      {renamedBackend(t), NewDirectory(), "postgres", 1},
+		"new name":      {renamedBackend(t), NewDirectory(), "seqd_run", 0},
+		"test server":   {renamedBackend(t), testDirectory(), "postgres", 0},
+		"followed hint": {followedHint, NewDirectory(), "postgres", 0},
+	} {
+		var log strings.Builder
+		for range 2 {
+			cfg := configIn(c.backend, c.directory, c.database, &script{})
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+
+			s, err := New(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.close()
+		}
+
+		if strings.Count(log.String(), "evades the authentication rules") != c.warnings {
+			t.Errorf("%s: the server log has:\n%s", name, &log)
+		}
+	}
 }
 
 func TestOnlyTestServerGivesDefaultDatabaseTheRunName(t *testing.T) {
@@ -179,7 +236,7 @@ func TestOnlyTestServerGivesDefaultDatabaseTheRunName(t *testing.T) {
 
 func TestSessionLearnsThatItStaysBehind(t *testing.T) {
 	for database, want := range map[string]bool{"seqd_run": true, "postgres": false, "template1": false} {
-		got := strings.Join(answersIn(t, renamedBackend(t), NewDirectory(), database, "CREATE DATABASE seqd_run"), "\n")
+		got := strings.Join(answersIn(t, renamedBackend(t), testDirectory(), database, "CREATE DATABASE seqd_run"), "\n")
 		if strings.Contains(got, "is now named") != want {
 			t.Errorf("a session in %s got:\n%s", database, got)
 		}
@@ -236,8 +293,7 @@ func TestDroppingOpenRunDatabaseWithExtendedProtocol(t *testing.T) {
 		{nextval, []string{closed}},
 	} {
 		backend := newMemory()
-		directory := NewDirectory()
-		directory.TestServer = true
+		directory := testDirectory()
 		answersIn(t, backend, directory, "postgres", "CREATE DATABASE seqd_run")
 
 		in := slices.Concat(messages{simple("CREATE SEQUENCE s")}, execute("DROP DATABASE seqd_run"), c.next)
@@ -270,7 +326,15 @@ func answersIn(t *testing.T, backend Backend, directory *Directory, database str
 }
 
 func openIn(t *testing.T, backend Backend, directory *Directory, database string, c *script) *Session {
-	s, err := New(Config{
+	s, err := New(configIn(backend, directory, database, c))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func configIn(backend Backend, directory *Directory, database string, c *script) Config {
+	return Config{
 		Backend:    backend,
 		Conn:       c,
 		Statements: NewStatementCache(),
@@ -279,9 +343,5 @@ func openIn(t *testing.T, backend Backend, directory *Directory, database string
 		User:       "postgres",
 		Database:   database,
 		Directory:  directory,
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
-	return s
 }

@@ -277,7 +277,7 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 		return "", err
 	}
 
-	if d.Name == db.Name && syscat.IsRenamedDefault(db) && !db.IsTemplate {
+	if d.Name == db.Name && syscat.IsRenamedDefault(db) && !db.IsTemplate && s.IsTestServer() {
 		return tag, s.dropRenamedDefault(db, d.Force)
 	}
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
