@@ -55,6 +55,11 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		`FROM pg_stat_activity WHERE datname = '$DB_NAME'"; ` +
 		`$PSQL -Xq -c '\! $PSQL -XAtq -d postgres -c "$SQL" -c "SELECT 1"'`
 
+	// Prints the databases that a dump connects to, and each sequence that it creates.
+	dumpAll := func(flags string) string {
+		return pgserver.Program(t, "pg_dumpall") + flags + ` | sed -n 's/^\\connect //p; s/^CREATE SEQUENCE //p' | uniq; `
+	}
+
 	chosen := []string{"--database", "app"}
 	for what, c := range testskip.NamedCases(t, []string{"renamed", "own database"}, map[string]struct {
 		project
@@ -77,6 +82,8 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 		"open session": {project{script: besideSession}, "1 1"},
 		"recreated": {project{init: schema, script: `q postgres "DROP DATABASE $DB_NAME"; ` + create + all},
 			"1 2 3"},
+		"dumped": {project{init: schema, script: dumpAll("") + dumpAll(" -l $DB_NAME")},
+			"template1 postgres public.s template1 seqd_run public.s"},
 		"read-only": {project{flags: []string{"--set", "default_transaction_read_only=on"}, script: name},
 			"seqd_run"},
 		"own database": {project{init: "CREATE DATABASE shop;", script: `echo ${DB_NAME:-shop} ${DB_USER:-app}`},

@@ -54,11 +54,11 @@ func (p *DumpProgress) noteColumns(db *engine.Database) {
 }
 
 // scanForDump records in the DumpProgress that pg_dump scans a catalog, and warns of privileges that the dump will
-// omit. It returns a scan only for pg_description and pg_seclabel. For any other catalog or client it returns nil, and
-// the caller scans as usual.
+// omit. It returns a scan only for pg_database, pg_description and pg_seclabel. For any other catalog or client it
+// returns nil, and the caller scans as usual.
 //
-// The returned rows announce the keys of each sequence: they include its engine.DumpedKeys, so that the server that
-// loads the dump can detect missing keys. The announcement is part of the sequence's comment. pg_dump reads the
+// The comments or labels announce the keys of each sequence: they include its engine.DumpedKeys, so that the server
+// that loads the dump can detect missing keys. The announcement is part of the sequence's comment. pg_dump reads the
 // comments before the labels. If it reads the labels without having read the comments, the dump will have no comments,
 // so the announcement becomes a label.
 func (r catalogRelation) scanForDump(s Session) (Scan, error) {
@@ -77,6 +77,8 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 			warnOfMembership(s, m)
 			return true
 		})
+	case "pg_database":
+		return rowsScan(syscat.ScanDatabasesForDump(s)), nil
 	case "pg_default_acl":
 		progress.schema = true
 		warnOfMaintain(s)

@@ -8,6 +8,20 @@ import (
 	"seqd/server/sql/keyext"
 )
 
+// ScanDatabasesForDump returns one row of pg_database for each database. If the renamed default database appeared under
+// both of its names, pg_dumpall would dump its contents twice.
+func ScanDatabasesForDump(env Env) Rows {
+	rows := databases(env, collect(env.Catalog().Databases))
+	return func(row []value) bool {
+		for rows(row) {
+			if keyOID(row[0]) != otherNameOID {
+				return true
+			}
+		}
+		return false
+	}
+}
+
 // ScanLabelsForDump returns the rows of pg_seclabel for a dump, with an additional label for each sequence in keys.
 func ScanLabelsForDump(env Env, keys map[engine.OID]engine.DumpedKeys) Rows {
 	list := securityLabels(env)
