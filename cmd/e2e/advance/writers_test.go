@@ -179,6 +179,45 @@ func TestWriterStartsDuringARead(t *testing.T) {
 	}
 }
 
+// TestWriterStartsBetweenTwoRuns resumes in a second run. seqd's backup has the numbers 1 and 2, and the document with
+// the second one is still waiting.
+func TestWriterStartsBetweenTwoRuns(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		later string // documents whose numbers seqd has lost
+		exit  int
+		want  string
+	}{
+		"filled gap": {"(NULL, 'x', 'w'), (4, 'x', 'q')", 2, "may be storing a number"},
+		"no gap":     {"(NULL, 'x', 'w')", 0, "The hold has ended"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			shop := newShop(t, withKeys+"CREATE SEQUENCE s WITH (retain = 'forever')")
+			shop.ids.Exec("SELECT nextval('s', 'x', 'p'), nextval('s', 'x', 'r')")
+			shop.run("seqd backup backup --node " + shop.node)
+			shop.restore("")
+
+			shop.eu.Exec(storeTable + "INSERT INTO t VALUES (1, 'x', 'p'), (NULL, 'x', 'r'), " + c.later)
+			file := advanceFile(shop.ids, shop.eu, shop.eu,
+				"sequences:\n  s: {keys: gapless, queries-without-key: none, queries: {a: 'SELECT k, r, id FROM t'}}\n")
+			tooltest.Seqd(t, 0, "advance", file)
+
+			writer := sqltest.Connect(t, shop.eu.DSN())
+			writer.Exec("BEGIN; INSERT INTO t VALUES (NULL, 'x', 'late')")
+			tooltest.WantLine(t, tooltest.Seqd(t, c.exit, "advance", file, "--resume"), c.want)
+
+			writer.Exec("COMMIT")
+			tooltest.Seqd(t, 0, "advance", file, "--resume")
+			if n := shop.ids.Number("SELECT nextval('s', 'x', 'w')"); n != 3 {
+				t.Errorf("the waiting document gets the number %d", n)
+			}
+		})
+	}
+}
+
 // The transactions of another database are invisible. That matters only if a number is assigned.
 func TestWarnsAboutRemoteWriters(t *testing.T) {
 	t.Parallel()

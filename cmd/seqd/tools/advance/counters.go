@@ -37,6 +37,7 @@ type comparison struct {
 	longest         []keyMove      // the longest moves
 	unclaimed       unclaimed      // the numbers that keysJob.findRivals has yet to check
 	passedGenerator bool           // whether a key was moved past generated
+	hasFilledGap    bool           // whether seqd has given a gap to a document that has not stored it yet
 
 	key     string
 	started bool           // whether key is valid

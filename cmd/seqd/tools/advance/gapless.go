@@ -81,6 +81,10 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		s.addWaiting(r.Request, allocated, known)
 		return nil
 	}
+
+	if s.allocated[r.Number-p.Increment] != "" {
+		c.hasFilledGap = true
+	}
 	if known || c.gaps == KeepGaps {
 		return nil
 	}

@@ -129,10 +129,12 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	j.reportDoubts(c)
 
+	// An earlier run can have filled a gap and then failed. No client receives that number until the sequence resumes.
+	hasUnusedGap := j.Assigned > 0 || (c.hasFilledGap && d.isSuspended())
+	if hasUnusedGap && writer != "" {
+		return mayBeStoring(writer)
+	}
 	if j.Assigned > 0 {
-		if writer != "" {
-			return mayBeStoring(writer)
-		}
 		e.warnAboutHiddenNumbers(ctx)
 	}
 
@@ -352,7 +354,7 @@ func (j *keysJob) checkGaps(ctx context.Context) error {
 
 // mayBeStoring returns the refusal to fill gaps while a transaction is open.
 func mayBeStoring(writer string) error {
-	return refuse("%s may be storing a number that this run assigns to another document. Run the command again when it has ended",
+	return refuse("%s may be storing a number that seqd assigns to another document. Run the command again when it has ended",
 		writer)
 }
 
