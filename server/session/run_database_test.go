@@ -173,7 +173,12 @@ func testDirectory() *Directory {
 }
 
 // A restore can bring the renamed default database to a real server.
-func TestRealServerReallyDropsRenamedDefault(t *testing.T) {
+func TestRealServerCreatesAndDropsRunDatabaseAsUsual(t *testing.T) {
+	created := answersIn(t, renamedBackend(t), NewDirectory(), "template1", "CREATE DATABASE seqd_run")
+	if got := strings.Join(created, "\n"); !strings.Contains(got, "42P04") {
+		t.Errorf("CREATE DATABASE got\n%s", got)
+	}
+
 	answers := answersIn(t, renamedBackend(t), NewDirectory(), "template1",
 		"CREATE ROLE r CREATEDB", "SET ROLE r", "DROP DATABASE seqd_run",
 		"RESET ROLE", "DROP DATABASE seqd_run", "SELECT count(*) FROM pg_database")

@@ -73,7 +73,8 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	existing, taken := namespace.FindDatabase(s.Catalog(), c.Name)
-	if taken && (existing.Name != c.Name || !syscat.IsRenamedDefault(existing)) {
+	mayReplace := taken && existing.Name == c.Name && syscat.IsRenamedDefault(existing) && s.IsTestServer()
+	if taken && !mayReplace {
 		return "", engine.ErrExists(engine.ClassDatabase, c.Name)
 	}
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {

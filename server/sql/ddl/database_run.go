@@ -13,7 +13,7 @@ import (
 // makes that work while the two are the same database. See namespace.FindDatabase.
 
 // checkRunName allows only a test server to rename the default database to dbname.Run. A login to its old name evades
-// the authentication rules for the new one, and DROP DATABASE deletes nothing.
+// the authentication rules for the new one.
 func (s *executor) checkRunName(info *engine.DatabaseInfo) error {
 	if info.OID != engine.PostgresDatabase || info.Name != dbname.Run || s.IsTestServer() {
 		return nil
