@@ -110,6 +110,26 @@ PERFORM pg_advisory_lock(0, n);
 IF n = %d THEN PERFORM pg_advisory_xact_lock_shared(1); END IF;
 RETURN true; END $$`
 
+// advanceAround runs seqd advance, and calls write while the gate in shop stops it. It returns the command's output.
+func advanceAround(t *testing.T, shop *tooltest.Database, write func(), args ...string) string {
+	t.Helper()
+
+	shop.Exec("SELECT pg_advisory_lock(1)")
+	done := make(chan []byte, 1)
+	go func() {
+		out, _ := seqdserver.Cmd(t.Context(), append([]string{"advance"}, args...)...).CombinedOutput()
+		done <- out
+	}()
+
+	sqltest.Eventually(t, "the run is reading the documents", func() bool {
+		return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
+	})
+
+	write()
+	shop.Exec("SELECT pg_advisory_unlock(1)")
+	return string(<-done)
+}
+
 // TestWriterStartsDuringARead stops the run in each of its reads of the documents, and then starts a transaction.
 func TestWriterStartsDuringARead(t *testing.T) {
 	t.Parallel()
@@ -148,23 +168,12 @@ func TestWriterStartsDuringARead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			shop := tooltest.InPostgres(t, withGap+fmt.Sprintf(gateSQL, c.read)+"; SELECT pg_advisory_lock(1)")
+			shop := tooltest.InPostgres(t, withGap+fmt.Sprintf(gateSQL, c.read))
 			ids, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t WHERE (SELECT gate())"})
 
-			done := make(chan []byte, 1)
-			go func() {
-				out, _ := seqdserver.Cmd(t.Context(), "advance", file, "--gaps", "fill").CombinedOutput()
-				done <- out
-			}()
-
-			sqltest.Eventually(t, "the run is reading the documents", func() bool {
-				return shop.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
-			})
-
 			writer := sqltest.Connect(t, shop.DSN())
-			writer.Exec(c.write)
-			shop.Exec("SELECT pg_advisory_unlock(1)")
-			tooltest.WantLine(t, string(<-done), c.want)
+			out := advanceAround(t, shop, func() { writer.Exec(c.write) }, file, "--gaps", "fill")
+			tooltest.WantLine(t, out, c.want)
 
 			if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != c.assigned {
 				t.Errorf("%d numbers were assigned", n)
@@ -179,18 +188,26 @@ func TestWriterStartsDuringARead(t *testing.T) {
 	}
 }
 
-// TestWriterStartsBetweenTwoRuns resumes in a second run. seqd's backup has the numbers 1 and 2, and the document with
-// the second one is still waiting.
-func TestWriterStartsBetweenTwoRuns(t *testing.T) {
+// TestWriterStartsAfterAnEarlierRun resumes in a second run. seqd's backup has the numbers 1 and 2, and the document
+// with the second one is still waiting.
+func TestWriterStartsAfterAnEarlierRun(t *testing.T) {
 	t.Parallel()
 
+	const (
+		gap     = ", (4, 'x', 'q')" // The first run assigns 3 to the document "w".
+		store   = "INSERT INTO t VALUES (3, 'x', 'late')"
+		wait    = "INSERT INTO t VALUES (NULL, 'x', 'late')"
+		resumed = "The hold has ended"
+	)
+
 	for name, c := range map[string]struct {
-		later string // documents whose numbers seqd has lost
-		exit  int
-		want  string
+		documents   string
+		write, want string
 	}{
-		"filled gap": {"(NULL, 'x', 'w'), (4, 'x', 'q')", 2, "may be storing a number"},
-		"no gap":     {"(NULL, 'x', 'w')", 0, "The hold has ended"},
+		"stays open":     {gap, "BEGIN; " + store, "may be storing a number"},
+		"commits":        {gap, store, `document "late" has just stored the number 3`},
+		"other document": {gap, wait, resumed},
+		"no gap":         {"", "BEGIN; " + wait, resumed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -200,19 +217,19 @@ func TestWriterStartsBetweenTwoRuns(t *testing.T) {
 			shop.run("seqd backup backup --node " + shop.node)
 			shop.restore("")
 
-			shop.eu.Exec(storeTable + "INSERT INTO t VALUES (1, 'x', 'p'), (NULL, 'x', 'r'), " + c.later)
-			file := advanceFile(shop.ids, shop.eu, shop.eu,
-				"sequences:\n  s: {keys: gapless, queries-without-key: none, queries: {a: 'SELECT k, r, id FROM t'}}\n")
+			shop.eu.Exec(storeTable + "INSERT INTO t VALUES (1, 'x', 'p'), (NULL, 'x', 'r'), (NULL, 'x', 'w')" + c.documents)
+			shop.eu.Exec(fmt.Sprintf(gateSQL, 1))
+			file := advanceFile(shop.ids, shop.eu, shop.eu, "sequences:\n  s: {keys: gapless, queries-without-key: none, "+
+				"queries: {a: 'SELECT k, r, id FROM t WHERE (SELECT gate())'}}\n")
 			tooltest.Seqd(t, 0, "advance", file)
 
 			writer := sqltest.Connect(t, shop.eu.DSN())
-			writer.Exec("BEGIN; INSERT INTO t VALUES (NULL, 'x', 'late')")
-			tooltest.WantLine(t, tooltest.Seqd(t, c.exit, "advance", file, "--resume"), c.want)
+			tooltest.WantLine(t, advanceAround(t, shop.eu, func() { writer.Exec(c.write) }, file, "--resume"), c.want)
 
-			writer.Exec("COMMIT")
-			tooltest.Seqd(t, 0, "advance", file, "--resume")
-			if n := shop.ids.Number("SELECT nextval('s', 'x', 'w')"); n != 3 {
-				t.Errorf("the waiting document gets the number %d", n)
+			if name == "stays open" { // A run fails until the transaction has ended.
+				tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--resume"), c.want)
+				writer.Exec("ROLLBACK")
+				tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), resumed)
 			}
 		})
 	}

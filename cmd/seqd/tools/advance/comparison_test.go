@@ -18,16 +18,17 @@ type keyModel struct {
 	params   sequence.Params
 	last     map[string]int64 // empty until the key exists
 	requests map[string]int64
+	gaps     []int64 // the numbers that the last plan would confirm
 }
 
 func newKeyModel(r *rand.Rand) *keyModel {
 	p := sequence.Params{Increment: []int64{1, 1, -1, 3, -2}[r.IntN(5)], Min: math.MinInt64, Max: math.MaxInt64}
 	p.Start = []int64{0, 7, math.MaxInt64 - 200, math.MinInt64 + 200}[r.IntN(4)]
-	return &keyModel{p, map[string]int64{}, map[string]int64{}}
+	return &keyModel{params: p, last: map[string]int64{}, requests: map[string]int64{}}
 }
 
 func (m *keyModel) clone() *keyModel {
-	return &keyModel{m.params, maps.Clone(m.last), maps.Clone(m.requests)}
+	return &keyModel{params: m.params, last: maps.Clone(m.last), requests: maps.Clone(m.requests)}
 }
 
 func (m *keyModel) nextval(request string) int64 {
@@ -55,7 +56,13 @@ func (m *keyModel) load(r record) {
 
 // plan returns what a run would load for the records, and the number of keys that are ahead.
 func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int64, err error) {
-	c := &comparison{Findings: &Findings{}, params: m.params, gaps: FillGaps}
+	c := &comparison{Findings: &Findings{}, params: m.params, gaps: FillGaps, suspended: true}
+	m.gaps = nil
+	c.noteGap = func(gap record) error {
+		m.gaps = append(m.gaps, gap.Number)
+		return nil
+	}
+
 	if !check {
 		c.load = func(r record) error {
 			loads = append(loads, r)
@@ -79,8 +86,28 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 	return loads, c.Ahead, errors.Join(err, c.contradictions.first)
 }
 
+// gapsOf returns the numbers before the furthest stored one that no document has, in the order of the sequence.
+func gapsOf(documents []record, p sequence.Params) (gaps []int64) {
+	stored := map[int64]bool{}
+	for _, d := range documents {
+		if d.Numbered {
+			stored[d.Number] = true
+		}
+	}
+
+	for number := p.Start; len(stored) > 0; number += p.Increment {
+		if !stored[number] {
+			gaps = append(gaps, number)
+		}
+		delete(stored, number)
+	}
+
+	return gaps
+}
+
 // TestGaplessAfterInterruptedRuns restores a random backup, and interrupts the loading at random points. Every
-// document's retry must then return its stored number, and all numbers together must have no gap.
+// document's retry must then return its stored number, and all numbers together must have no gap. Each run must
+// confirm every gap, whichever run has filled it.
 func TestGaplessAfterInterruptedRuns(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -108,6 +135,10 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 			if err != nil || (run == 3 && loads != nil) {
 				t.Fatalf("seed %d, run %d: %v, %v", seed, run, loads, err)
 			}
+			if want := gapsOf(documents, live.params); !slices.Equal(restored.gaps, want) {
+				t.Fatalf("seed %d, run %d: the gaps %v would be confirmed, want %v", seed, run, restored.gaps, want)
+			}
+
 			if run < 2 {
 				loads = loads[:r.IntN(len(loads)+1)]
 			}
@@ -207,7 +238,8 @@ func TestChangesKeepTheirOrder(t *testing.T) {
 
 // A recovered node has logged the requests "x" and "y", but its cluster gave their numbers to other documents.
 func TestContradictedRequestsAreListedTogether(t *testing.T) {
-	m := &keyModel{sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}, map[string]int64{}, map[string]int64{}}
+	p := sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}
+	m := &keyModel{params: p, last: map[string]int64{}, requests: map[string]int64{}}
 	for _, request := range []string{"a", "x", "y's", "z"} {
 		m.nextval(request)
 	}

@@ -21,9 +21,10 @@ type comparison struct {
 	offset   uint64             // the sequence's key offset
 	load     func(record) error // receives the changes; nil in a check
 	loadPool func(record) error // receives the changes for job.passPool
-	noteGap  func(record) error // also receives the changes that fill a gap; can be nil
+	noteGap  func(record) error // receives the gaps for keysJob.filled, in order; can be nil
 
 	gapless   bool       // whether the records are documents
+	suspended bool       // whether the sequence is suspended
 	gaps      Gaps       // "" if a gap is a reason to refuse
 	listAll   bool       // whether Findings.Assignments is complete, however long it becomes
 	generated *generator // the old generator of a migration, or nil
@@ -37,7 +38,6 @@ type comparison struct {
 	longest         []keyMove      // the longest moves
 	unclaimed       unclaimed      // the numbers that keysJob.findRivals has yet to check
 	passedGenerator bool           // whether a key was moved past generated
-	hasFilledGap    bool           // whether seqd has given a gap to a document that has not stored it yet
 
 	key     string
 	started bool           // whether key is valid

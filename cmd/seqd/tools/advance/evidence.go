@@ -23,7 +23,7 @@ import (
 //	Inserts still use that sequence.                       Warn.                 generators.go
 //	New IDs appear that seqd has not returned.             Fail.                 job.verify
 //	A transaction is changing a table.                     Wait, and warn.       writers.go
-//	It is, and gaps would be filled.                       Fail.                 keys.go
+//	It is, and an assigned gap is unconfirmed.             Fail.                 keys.go
 //	A gap has been stored since it was found.              Fail.                 keys.go
 //	Gaps are filled, and a table is in another database.   Warn.                 writers.go
 //	They are, and a query hides a materialized view.       Warn.                 writers.go

@@ -2,6 +2,7 @@ package advance
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"seqd/cmd/seqd/tools/pgsql"
@@ -39,6 +40,7 @@ type series struct {
 	claimed   bool             // whether the number of previous is claimed; see rivals.go
 	waiting   []string         // documents that have no number, in their database or in seqd
 	allocated map[int64]string // documents that have a number only in seqd, by that number
+	unstored  []int64          // the numbers in allocated that noteEarlierGaps has yet to pass, in order
 	overflow  bool             // whether maxWaiting was exceeded
 	// earliest is the first number whose request seqd remembers, if remembers is set. Earlier requests have expired or
 	// were never made, and loading them would only waste memory.
@@ -82,14 +84,40 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		return nil
 	}
 
-	if s.allocated[r.Number-p.Increment] != "" {
-		c.hasFilledGap = true
+	if err := c.noteEarlierGaps(r, previous); err != nil {
+		return err
 	}
 	if known || c.gaps == KeepGaps {
 		return nil
 	}
 
 	return c.loadDocument(r, previous)
+}
+
+// noteEarlierGaps notes the gaps before a numbered document that seqd has already assigned. An earlier run can have
+// filled them and then failed. Until the sequence resumes, it is not too late to confirm them.
+func (c *comparison) noteEarlierGaps(r, previous record) error {
+	if !c.suspended || c.noteGap == nil {
+		return nil
+	}
+
+	s := &c.series
+	if !previous.Numbered { // The waiting documents come first, so allocated is complete.
+		s.unstored = slices.Sorted(maps.Keys(s.allocated))
+		if c.params.Increment < 0 {
+			slices.Reverse(s.unstored)
+		}
+	}
+
+	for len(s.unstored) > 0 && isAhead(c.params, after(s.unstored[0]), r.Number) {
+		gap := record{Key: c.key, Request: s.allocated[s.unstored[0]], Number: s.unstored[0], Numbered: true}
+		s.unstored = s.unstored[1:]
+		if err := c.noteGap(gap); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // checkDocument returns a refusal if the number of a document cannot be part of the key's series. The flag known is set

@@ -25,7 +25,8 @@ type keysJob struct {
 	changes  changes
 	pools    changes        // for passPool
 	before   sequence.State // the position of the ordinary counter
-	filled   changes        // the changes that fill a gap
+	filled   changes        // the gaps that this run fills and, during a suspension, those that are already filled
+	hasGaps  bool           // whether filled has any
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -103,7 +104,8 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	c.load = j.changes.add
 	c.loadPool = j.pools.add
-	c.noteGap = j.filled.add
+	c.noteGap = j.noteGap
+	c.suspended = d.isSuspended()
 	c.listAll = j.run.DryRun
 	c.gapless = j.entry.keys == gaplessKeys
 
@@ -129,12 +131,10 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	j.reportDoubts(c)
 
-	// An earlier run can have filled a gap and then failed. No client receives that number until the sequence resumes.
-	hasUnusedGap := j.Assigned > 0 || (c.hasFilledGap && d.isSuspended())
-	if hasUnusedGap && writer != "" {
-		return mayBeStoring(writer)
-	}
-	if j.Assigned > 0 {
+	if j.hasGaps {
+		if writer != "" {
+			return mayBeStoring(writer)
+		}
 		e.warnAboutHiddenNumbers(ctx)
 	}
 
@@ -148,6 +148,12 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
 	return errors.Join(j.changes.flush(), j.pools.flush(), j.filled.flush())
+}
+
+// noteGap records a filled gap for confirmGaps.
+func (j *keysJob) noteGap(gap record) error {
+	j.hasGaps = true
+	return j.filled.add(gap)
 }
 
 // compare passes all records to a comparison.
@@ -261,7 +267,7 @@ func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 
 func (j *keysJob) verify(ctx context.Context) error {
 	// A gap is not the furthest number of its key, so the comparison ignores it.
-	if j.Assigned == 0 {
+	if !j.hasGaps {
 		j.evidence.awaitWriters(ctx)
 	} else if err := j.confirmGaps(ctx); err != nil {
 		return err
@@ -352,7 +358,7 @@ func (j *keysJob) checkGaps(ctx context.Context) error {
 	})
 }
 
-// mayBeStoring returns the refusal to fill gaps while a transaction is open.
+// mayBeStoring returns the refusal to continue while an open transaction may be storing an assigned number.
 func mayBeStoring(writer string) error {
 	return refuse("%s may be storing a number that seqd assigns to another document. Run the command again when it has ended",
 		writer)
