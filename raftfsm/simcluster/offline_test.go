@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/lease"
 	"seqd/raftfsm/node"
 )
 
@@ -134,6 +135,7 @@ func TestOfflineWithoutLeader(t *testing.T) {
 func (c *cluster) runWithoutLeader() {
 	const period = longOffline * time.Second
 	time.Sleep(2 * time.Second) // The nodes fill their caches.
+	leader := c.leader()
 	links, _ := between(c.members, c.members)
 	c.net.setCut(true, links...)
 	cut := time.Now()
@@ -154,10 +156,19 @@ func (c *cluster) runWithoutLeader() {
 		}
 	}
 
-	time.Sleep(period*10/9 - time.Since(cut)) // A clock may be 10% slow.
-	for _, m := range c.members {
+	wantStopped := func(m *member, limit time.Duration) {
+		time.Sleep(limit*10/9 - time.Since(cut)) // A clock may be 10% slow.
 		if allocate(m) {
 			c.fail("%s still returns values after %v without a leader", m.name, time.Since(cut))
 		}
 	}
+
+	for _, m := range c.members {
+		if m != leader {
+			wantStopped(m, period)
+		}
+	}
+
+	// The leader renews its own offline lease for as long as its leader lease lasts, and its successor allows for that.
+	wantStopped(leader, period+lease.UsableFor(c.timing.Lease))
 }
