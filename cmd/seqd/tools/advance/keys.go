@@ -26,7 +26,6 @@ type keysJob struct {
 	pools    changes        // for passPool
 	before   sequence.State // the position of the ordinary counter
 	filled   changes        // the gaps that this run fills and, during a suspension, those that are already filled
-	hasGaps  bool           // whether filled has any
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -104,7 +103,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	c.load = j.changes.add
 	c.loadPool = j.pools.add
-	c.noteGap = j.noteGap
+	c.noteGap = j.filled.add
 	c.suspended = d.isSuspended()
 	c.listAll = j.run.DryRun
 	c.gapless = j.entry.keys == gaplessKeys
@@ -131,7 +130,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	j.reportDoubts(c)
 
-	if j.hasGaps {
+	if !j.filled.isEmpty() {
 		if writer != "" {
 			return mayBeStoring(writer)
 		}
@@ -148,12 +147,6 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
 	return errors.Join(j.changes.flush(), j.pools.flush(), j.filled.flush())
-}
-
-// noteGap records a filled gap for confirmGaps.
-func (j *keysJob) noteGap(gap record) error {
-	j.hasGaps = true
-	return j.filled.add(gap)
 }
 
 // compare passes all records to a comparison.
@@ -267,7 +260,7 @@ func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 
 func (j *keysJob) verify(ctx context.Context) error {
 	// A gap is not the furthest number of its key, so the comparison ignores it.
-	if !j.hasGaps {
+	if j.filled.isEmpty() {
 		j.evidence.awaitWriters(ctx)
 	} else if err := j.confirmGaps(ctx); err != nil {
 		return err
@@ -313,7 +306,7 @@ func (j *keysJob) advance(ctx context.Context) error {
 	return j.load(ctx, &j.changes)
 }
 
-// confirmGaps returns a refusal unless the gaps that the job fills are still unused. A transaction can have started
+// confirmGaps returns a refusal unless the gaps in j.filled are still unused. A transaction can have started
 // since the job has waited for the writers, or can start during this read. If it also commits during the read, only
 // another call notices it, so the job calls confirmGaps both before and after it loads the gaps.
 func (j *keysJob) confirmGaps(ctx context.Context) error {
@@ -332,7 +325,7 @@ func (j *keysJob) confirmGaps(ctx context.Context) error {
 	return nil
 }
 
-// checkGaps returns a refusal if a gap that the job fills is stored in another document than the one that receives it.
+// checkGaps returns a refusal if a gap in j.filled is stored in another document than the one that receives it.
 func (j *keysJob) checkGaps(ctx context.Context) error {
 	k := j.queries()
 	k.documents = true

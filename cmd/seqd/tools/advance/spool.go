@@ -29,6 +29,8 @@ func (c *changes) add(r record) error {
 	return c.flush()
 }
 
+func (c *changes) isEmpty() bool { return len(c.offsets) == 0 && len(c.pending) == 0 }
+
 // flush moves the pending records to the spool. Call it after the last add.
 func (c *changes) flush() error {
 	if len(c.pending) == 0 {
