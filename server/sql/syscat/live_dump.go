@@ -12,14 +12,7 @@ import (
 // both of its names, pg_dumpall would dump its contents twice.
 func ScanDatabasesForDump(env Env) Rows {
 	rows := databases(env, collect(env.Catalog().Databases))
-	return func(row []value) bool {
-		for rows(row) {
-			if keyOID(row[0]) != otherNameOID {
-				return true
-			}
-		}
-		return false
-	}
+	return filter(rows, func(row []value) bool { return keyOID(row[0]) != otherNameOID })
 }
 
 // ScanLabelsForDump returns the rows of pg_seclabel for a dump, with an additional label for each sequence in keys.

@@ -252,11 +252,11 @@ func (t *Table) recordedAt(places []int32) Rows {
 	return each(places, func(row []value, at int32) { copy(row, t.rel.Rows()[at]) })
 }
 
-// withOID yields the rows that have the given OID in a column.
-func withOID(rows Rows, column int, want engine.OID) Rows {
+// filter yields the rows for which keep returns true.
+func filter(rows Rows, keep func(row []value) bool) Rows {
 	return func(row []value) bool {
 		for rows(row) {
-			if keyOID(row[column]) == want {
+			if keep(row) {
 				return true
 			}
 		}
@@ -264,16 +264,14 @@ func withOID(rows Rows, column int, want engine.OID) Rows {
 	}
 }
 
+// withOID yields the rows that have the given OID in a column.
+func withOID(rows Rows, column int, want engine.OID) Rows {
+	return filter(rows, func(row []value) bool { return keyOID(row[column]) == want })
+}
+
 // withText yields the rows that have the given text in a column.
 func withText(rows Rows, column int, want string) Rows {
-	return func(row []value) bool {
-		for rows(row) {
-			if row[column].Text() == want {
-				return true
-			}
-		}
-		return false
-	}
+	return filter(rows, func(row []value) bool { return row[column].Text() == want })
 }
 
 // build indexes a column of the recorded rows.
