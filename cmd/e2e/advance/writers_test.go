@@ -33,6 +33,14 @@ func gaplessFile(t *testing.T, shop *tooltest.Database, queries map[string]strin
 	return ids, advanceFile(ids, shop, shop, entries)
 }
 
+func replaceInFile(t *testing.T, file, old, replacement string) {
+	t.Helper()
+
+	text, err := os.ReadFile(file)
+	must.OK(t, err)
+	must.OK(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(text), old, replacement)), 0))
+}
+
 // TestOpenTransactionOnAHiddenTable keeps one transaction open, which stores a number in several tables.
 func TestOpenTransactionOnAHiddenTable(t *testing.T) {
 	t.Parallel()
@@ -90,9 +98,7 @@ func TestOpenTransactionInAnUnexaminedDatabase(t *testing.T) {
 
 	shop := tooltest.InPostgres(t, withGap+"GRANT SELECT ON t TO PUBLIC; REVOKE SELECT ON pg_sequence FROM PUBLIC")
 	_, file := gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t"})
-	text, err := os.ReadFile(file)
-	must.OK(t, err)
-	must.OK(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(text), "pg_read_all_data", "pg_signal_backend")), 0))
+	replaceInFile(t, file, "pg_read_all_data", "pg_signal_backend")
 
 	sqltest.Connect(t, shop.DSN()).Exec("BEGIN; " + storeGap)
 	out := tooltest.Seqd(t, 2, "advance", file, "--gaps", "fill")
@@ -289,8 +295,6 @@ CREATE FUNCTION f() RETURNS SETOF m LANGUAGE plpgsql AS 'BEGIN RETURN QUERY TABL
 
 	// As the warning says, a run that reads the table finds such a document.
 	shop.Exec(storeGap)
-	text, err := os.ReadFile(file)
-	must.OK(t, err)
-	must.OK(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(text), "FROM f()", "FROM t")), 0))
+	replaceInFile(t, file, "FROM f()", "FROM t")
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "error: ", "hidden", "DELETE FROM")
 }
