@@ -24,21 +24,12 @@ case $?:$report in
 *) echo "$report"; exit 1 ;;
 esac`
 
-// image returns the container image, which holds seqd, the program in cmd/image, and the public CAs.
-func (r *release) image(architecture string, program []byte) (*artifact.Image, error) {
-	tools, err := buildProgram("./cmd/image", "linux", architecture, "")
-	if err != nil {
-		return nil, err
-	}
-
-	files, err := imageFiles(program, tools)
-	if err != nil {
-		return nil, err
-	}
-
+// image returns a container image with the given files. Kubernetes replaces pods only if the image's name changes, so
+// the version is one of its tags.
+func (r *release) image(architecture string, files []artifact.File) *artifact.Image {
 	return &artifact.Image{
 		Name:         "localhost/seqd",
-		Tag:          "latest",
+		Tags:         []string{r.version, "latest"},
 		Architecture: architecture,
 		When:         r.when,
 		Files:        files,
@@ -62,10 +53,16 @@ func (r *release) image(architecture string, program []byte) (*artifact.Image, e
 				StartInterval: 500 * time.Millisecond,
 			},
 		},
-	}, nil
+	}
 }
 
-func imageFiles(program, tools []byte) ([]artifact.File, error) {
+// imageFiles returns the contents of the image: seqd, the program in cmd/image, and the public CAs.
+func imageFiles(architecture string, program []byte) ([]artifact.File, error) {
+	tools, err := buildProgram("./cmd/image", "linux", architecture, "")
+	if err != nil {
+		return nil, err
+	}
+
 	own, err := os.ReadFile("LICENSE")
 	if err != nil {
 		return nil, err

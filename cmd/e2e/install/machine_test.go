@@ -167,6 +167,17 @@ func repository(t *testing.T) string {
 	return filepath.Dir(strings.TrimSpace(string(out)))
 }
 
+// version returns the version that the packages get, which is that of the source tree.
+func version(t *testing.T) string {
+	t.Helper()
+
+	source, err := os.ReadFile(filepath.Join(repository(t), "cmd/seqd/main.go"))
+	must.OK(t, err)
+	_, rest, _ := strings.Cut(string(source), `const version = "`)
+	number, _, _ := strings.Cut(rest, `"`)
+	return number
+}
+
 // build runs a command in the repository.
 func build(t *testing.T, args ...string) {
 	t.Helper()

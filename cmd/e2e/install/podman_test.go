@@ -108,6 +108,11 @@ func TestPodman(t *testing.T) {
 		return
 	}
 
+	t.Run("tags", func(t *testing.T) {
+		for _, tag := range []string{version(t), "latest"} {
+			podman{t, dir}.expect("", "image", "exists", "localhost/seqd:"+tag)
+		}
+	})
 	t.Run("variables", func(t *testing.T) { testVariables(podman{t, dir}) })
 	t.Run("no password", func(t *testing.T) {
 		p := podman{t, dir}

@@ -36,7 +36,8 @@ func TestEqualContentGivesEqualBytes(t *testing.T) {
 			"deb":    func(w io.Writer) error { return Deb(w, p) },
 			"rpm":    func(w io.Writer) error { return RPM(w, p) },
 			"image": func(w io.Writer) error {
-				return WriteImage(w, &Image{Name: "seqd", Tag: "1", Architecture: "arm64", When: when, Files: files})
+				image := &Image{Name: "seqd", Tags: []string{"1"}, Architecture: "arm64", When: when, Files: files}
+				return WriteImage(w, image)
 			},
 		} {
 			var b bytes.Buffer

@@ -11,7 +11,8 @@ import (
 
 // Image is a container image with a single layer.
 type Image struct {
-	Name, Tag    string
+	Name         string
+	Tags         []string
 	Architecture string
 	Files        []File
 	When         time.Time
@@ -81,8 +82,8 @@ func asJSON(x any) []byte {
 	return text
 }
 
-// WriteImage writes an image as a tar archive in the OCI image layout. It includes a manifest.json, which older
-// versions of Docker need.
+// WriteImage writes an image as a tar archive in the OCI image layout. It includes a manifest.json, which podman
+// and older versions of Docker need.
 func WriteImage(w io.Writer, image *Image) error {
 	var layer, plain bytes.Buffer
 	if err := writeTar(&plain, "", image.Files, image.When); err != nil {
@@ -111,12 +112,21 @@ func WriteImage(w io.Writer, image *Image) error {
 		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": []any{first},
 	}))
 
-	name := image.Name + ":" + image.Tag
 	manifest.Platform = map[string]string{"os": "linux", "architecture": image.Architecture}
-	manifest.Annotations = map[string]string{
-		"org.opencontainers.image.ref.name": image.Tag,
-		"io.containerd.image.name":          name,
+
+	// An entry of the index has only one name, so the index repeats the manifest for each tag, as docker save does.
+	var names []string
+	var manifests []descriptor
+	for _, tag := range image.Tags {
+		name := image.Name + ":" + tag
+		manifest.Annotations = map[string]string{
+			"org.opencontainers.image.ref.name": tag,
+			"io.containerd.image.name":          name,
+		}
+		names = append(names, name)
+		manifests = append(manifests, manifest)
 	}
+
 	path := func(d descriptor) string { return "blobs/sha256/" + d.Digest[len("sha256:"):] }
 
 	files = append(files,
@@ -127,14 +137,14 @@ func WriteImage(w io.Writer, image *Image) error {
 			Body: asJSON(map[string]any{
 				"schemaVersion": 2,
 				"mediaType":     "application/vnd.oci.image.index.v1+json",
-				"manifests":     []any{manifest},
+				"manifests":     manifests,
 			}),
 		},
 		File{
 			Path: "manifest.json",
 			Mode: 0o644,
 			Body: asJSON([]any{
-				map[string]any{"Config": path(config), "RepoTags": []string{name}, "Layers": []string{path(first)}},
+				map[string]any{"Config": path(config), "RepoTags": names, "Layers": []string{path(first)}},
 			}),
 		})
 
