@@ -2,10 +2,8 @@ package codec
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"seqd/engine"
 )
@@ -18,9 +16,7 @@ type loader struct {
 	keys     keyLoader
 	cluster  Cluster
 	filling  int  // index in cluster.Gateways of the element that the current Outcome records belong to
-	last     int  // position of the previous record's tag in the required tag order
 	bare     bool // the format is older than engine.CatalogFormat
-	parts    bool // the format is engine.ChunksFormat or later, so the snapshot has Part records
 }
 
 // all reads an entire snapshot.
@@ -38,69 +34,27 @@ func (l *loader) read(in io.Reader) error {
 	}
 
 	l.bare = r.format < engine.CatalogFormat
-	l.parts = r.format >= engine.ChunksFormat
-	l.keys.allowed = r.format >= engine.KindsFormat
-
-	for count := uint64(0); ; count++ {
-		l.pipeline.record = count
-		tag, body, err := r.record()
+	return r.each(func(tag byte, length int) error {
+		body, err := r.read(length)
 		if err != nil {
 			return err
 		}
 
-		if tag == tagEnd {
-			if err := r.end(body, count); err != nil {
-				return err
-			}
-			break
-		}
-
+		l.pipeline.record = r.count
 		if err := l.record(tag, body); err != nil {
-			return fmt.Errorf("snapshot record %d: %w", count, err)
+			return fmt.Errorf("snapshot record %d: %w", r.count, err)
 		}
-	}
 
-	if l.restore == nil {
-		return errors.New("the snapshot has no header")
-	}
-
-	return nil
+		return nil
+	})
 }
 
-// order lists the record tags in the order in which they must appear. The tags for roles, databases, schemas and
-// sequences are used only in snapshot version 2.
-var order = []byte{tagHeader, tagRole, tagDatabase, tagSchema, tagSequence, tagShared, tagObject,
-	tagPosition, tagRoots, tagKeySets, tagSuspension, tagLease, tagMember, tagGateway,
-	tagOutcome, tagFormat, tagOffline, tagArchive, tagChunk}
-
 func (l *loader) record(tag byte, body []byte) error {
-	rank := slices.Index(order, tag)
-	if tag == tagPart {
-		rank = slices.Index(order, tagRoots) // each database's Part records directly precede its Roots record
-	} else if tag == tagKeyNode {
-		rank = slices.Index(order, tagKeySets) // likewise
-	}
-
-	if rank < 0 {
-		return fmt.Errorf("record of unknown type %d", tag)
-	}
-	if rank < l.last || (tag == tagHeader) != (l.restore == nil) {
-		return fmt.Errorf("record of type %d is out of order", tag)
-	}
-
-	l.last = rank
-	if has := tag == tagPart || tag == tagRoots; has != l.parts && (has || tag == tagObject || tag == tagPosition) {
-		return fmt.Errorf("record of type %d is not allowed in this snapshot version", tag)
-	}
-
 	c := decoder(body)
 	switch tag {
 	case tagHeader:
 		return l.readHeader(c)
 	case tagRole, tagDatabase, tagSchema, tagSequence:
-		if !l.bare {
-			return fmt.Errorf("record of type %d is allowed only in older snapshot versions", tag)
-		}
 		return l.bareObject(tag, c)
 	case tagShared:
 		return l.shared(c)
