@@ -1,5 +1,6 @@
-// Package shell implements /bin/sh for the container image, which needs one for CMD-SHELL health checks and for
-// the probes of Testcontainers. It adds minimal versions of the utilities that those commands use.
+// Package shell implements /bin/sh for the container image, which needs one for CMD-SHELL health checks, for the
+// probes of Testcontainers, and for the steps of docs/kubernetes.md. It adds minimal versions of the utilities that
+// those commands use.
 package shell
 
 import (
@@ -9,7 +10,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -97,10 +97,19 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return runner.Run(ctx, script)
 }
 
-// utilities runs cat, nc and sleep in this process, and any other command as a program.
+// builtIn has the utilities that run in this process.
+var builtIn = map[string]func(ctx context.Context, args []string) error{
+	"cat":   cat,
+	"mkdir": mkdir,
+	"mv":    rename,
+	"nc":    probe,
+	"sleep": sleep,
+}
+
+// utilities runs the built-in utilities, and any other command as a program.
 func utilities(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 	return func(ctx context.Context, args []string) error {
-		utility := map[string]func(context.Context, []string) error{"cat": cat, "nc": probe, "sleep": sleep}[args[0]]
+		utility := builtIn[args[0]]
 		if utility == nil {
 			return interp.DefaultExecHandler(stopTimeout)(ctx, args)
 		}
@@ -111,33 +120,6 @@ func utilities(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 
 		return nil
 	}
-}
-
-// cat copies files, or standard input, to standard output.
-func cat(ctx context.Context, files []string) error {
-	h := interp.HandlerCtx(ctx)
-	if len(files) == 0 && h.Stdin != nil {
-		_, err := io.Copy(h.Stdout, h.Stdin)
-		return err
-	}
-
-	for _, name := range files {
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(h.Dir, name)
-		}
-
-		file, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-
-		_, err = io.Copy(h.Stdout, file)
-		if err := errors.Join(err, file.Close()); err != nil {
-			return err
-		}
-	}
-
-	return nil
 }
 
 var probeArguments = regexp.MustCompile(`^(?:-[vz]+ |-w ?(\d+) )+([^-\s]\S*) (\d+)$`)
