@@ -14,7 +14,8 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// TestDebianPackage runs the manual's commands for a service and for a cluster of services.
+// TestDebianPackage runs the manual's commands for a service and for a cluster of services, and checks that dpkg keeps
+// the settings.
 func TestDebianPackage(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 	t.Parallel()
@@ -30,10 +31,13 @@ func TestDebianPackage(t *testing.T) {
 	}
 
 	deb := pack(t, "deb", t.TempDir())
+	t.Run("settings", func(t *testing.T) { testSettings(t, deb) })
+
 	for name, story := range map[string]func(*site){
 		"growth":  growth,
 		"cluster": clusterLifecycle,
 		"archive": archiveLifecycle,
+		"upgrade": upgradeAndGoBack,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -86,8 +86,11 @@ func (p *Package) control() []File {
 	files := []File{
 		{Path: "control", Mode: 0o644, Body: []byte(about)},
 		{Path: "md5sums", Mode: 0o644, Body: []byte(sums.String())},
-		{Path: "conffiles", Mode: 0o644, Body: []byte(kept.String())},
 	}
+	if kept.Len() > 0 {
+		files = append(files, File{Path: "conffiles", Mode: 0o644, Body: []byte(kept.String())})
+	}
+
 	for name, script := range p.Scripts {
 		files = append(files, File{Path: name, Mode: 0o755, Body: []byte(script)})
 	}

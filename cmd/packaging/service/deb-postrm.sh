@@ -5,6 +5,8 @@ if [ "$1" = remove ] && [ -x /usr/bin/deb-systemd-helper ]; then
   deb-systemd-helper mask seqd.service >/dev/null || true
 fi
 if [ "$1" = purge ]; then
+  # dpkg then removes /etc/seqd, unless it holds other files, such as certificates.
+  rm -f /etc/seqd/seqd.yaml /etc/seqd/seqd.yaml.dpkg-*
   if [ -x /usr/bin/deb-systemd-helper ]; then
     deb-systemd-helper purge seqd.service >/dev/null || true
     deb-systemd-helper unmask seqd.service >/dev/null || true

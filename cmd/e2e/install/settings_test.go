@@ -1,0 +1,289 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+const (
+	// settingsTemplate is the file that a first installation copies.
+	settingsTemplate = "/usr/share/seqd/seqd.yaml"
+	// defaultAnswers removes any answers to dpkg's questions that the system has configured.
+	defaultAnswers = "rm -f /etc/dpkg/dpkg.cfg /etc/dpkg/dpkg.cfg.d/*"
+	// editSettings stands for any change by an administrator.
+	editSettings = "echo 'node-id: edited' >>" + settings
+	// question is part of dpkg's error when it asks about a conffile and has no terminal.
+	question = "conffile prompt"
+)
+
+// testSettings checks what each operation of dpkg does to the settings.
+func testSettings(t *testing.T, deb string) {
+	t.Parallel()
+
+	mounts := []mount{{withoutProgram(t, deb), "/new.deb"}}
+	stories := map[string]func(*system){
+		"first installation":             firstInstallation,
+		"failed first installation":      failedFirstInstallation,
+		"existing file":                  existingSettings,
+		"symbolic link":                  linkedSettings,
+		"deleted file":                   deletedSettings,
+		"upgrade stopped at a question":  upgradeAfterQuestion,
+		"earlier release not configured": upgradeBeforeConfiguration,
+		"earlier release removed":        upgradeAfterRemoval,
+	}
+
+	for release := range conffileReleases {
+		mounts = append(mounts, mount{earlierDeb(t, release), "/" + release + ".deb"})
+		stories["upgrade from "+release+" unedited"] = func(s *system) { upgradeSettings(s, release, "true") }
+		stories["upgrade from "+release+" edited"] = func(s *system) { upgradeSettings(s, release, editSettings) }
+		stories["back to "+release] = func(s *system) { backFromFirstInstallation(s, release) }
+	}
+
+	for name, story := range stories {
+		t.Run(name, func(t *testing.T) {
+			s := &system{t, newMachine(t, cmp.Or(os.Getenv(freshEnv), "/"), ownNetwork, mounts...)}
+			s.sh(defaultAnswers)
+
+			// dpkg is much faster if it knows only of the package's dependency, and need not enable the service.
+			s.sh(`cd /var/lib/dpkg; dpkg --status passwd | grep -v Depends: >only; mv only status
+				ln -sf /bin/true /usr/bin/deb-systemd-helper`)
+			story(s)
+		})
+	}
+}
+
+// withoutProgram returns a copy of a package that installs faster, because it lacks seqd and the manual.
+func withoutProgram(t *testing.T, deb string) string {
+	dir := t.TempDir()
+	build(t, "sh", "-ec", `umask 022; cd "$1"; dpkg-deb --raw-extract "$2" tree
+		rm -r tree/usr/bin/seqd tree/usr/share/doc tree/usr/share/man; dpkg-deb -Znone --build tree seqd.deb`,
+		"sh", dir, deb)
+	return filepath.Join(dir, "seqd.deb")
+}
+
+// system is a machine that has the package under test as /new.deb, and earlier ones under names such as /0.9.0.deb.
+type system struct {
+	t *testing.T
+	*machine
+}
+
+// sh runs a script that must succeed, and returns its output.
+func (s *system) sh(script string) string {
+	s.t.Helper()
+	return s.run(s.t, "sh", "-ec", script)
+}
+
+// fails runs a script that must fail with the given text.
+func (s *system) fails(script, want string) {
+	s.t.Helper()
+	out, err := s.command(0, "sh", "-ec", script).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), want) {
+		s.t.Fatalf("%s: got %v, want a failure with %q\n%s", script, err, want, out)
+	}
+}
+
+// keeps runs dpkg, and checks that it succeeds and leaves the settings as they are. It returns dpkg's output.
+func (s *system) keeps(args string) string {
+	s.t.Helper()
+
+	const describe = "exec 2>&1; stat -c '%N %a %U' " + settings + " && md5sum " + settings + " || true"
+	before := s.sh(describe)
+	out := s.sh(dpkg + " " + args)
+	if after := s.sh(describe); after != before {
+		s.t.Fatalf("dpkg %s changed the settings from\n%sto\n%s\n%s", args, before, after, out)
+	}
+
+	return out
+}
+
+// creates runs dpkg, and checks that the settings are then the default ones, and that the service can read them.
+func (s *system) creates(args string) {
+	s.t.Helper()
+
+	s.sh("umask 077; " + dpkg + " " + args)
+	s.sh("cmp " + settingsTemplate + " " + settings + "; grep -x 'data-dir: /var/lib/seqd' " + settings)
+	const want = "/etc/seqd 755 root\n" + settings + " 644 root\n"
+	if got := s.sh("stat -c '%n %a %U' /etc/seqd /etc/seqd/*"); got != want {
+		s.t.Errorf("dpkg %s created\n%swant\n%s", args, got, want)
+	}
+}
+
+// purge purges the package, and checks that nothing remains of /etc/seqd.
+func (s *system) purge() {
+	s.t.Helper()
+	s.sh(dpkg + " --purge seqd; if ls -A /etc/seqd; then false; fi")
+}
+
+func firstInstallation(s *system) {
+	s.creates("--install /new.deb")
+	s.sh(editSettings + "; mkdir /etc/seqd/tls; echo key >/etc/seqd/tls/server.key")
+	s.keeps("--install /new.deb")
+	s.keeps("--remove seqd")
+	s.keeps("--install /new.deb")
+
+	s.sh(dpkg + " --purge seqd; test ! -e " + settings)
+	s.sh("rm /etc/seqd/tls/server.key; rmdir /etc/seqd/tls") // The purge has kept the certificates.
+	s.creates("--install /new.deb")
+	s.purge()
+}
+
+// failedFirstInstallation makes the copy of the template fail halfway, as on a full disk.
+func failedFirstInstallation(s *system) {
+	const failing = `printf '#!/bin/sh\nfor last; do :; done; echo partial >$last; exit 1' >/usr/local/bin/install
+		chmod +x /usr/local/bin/install; trap 'rm /usr/local/bin/install' EXIT; ` + dpkg + " --install /new.deb"
+
+	for _, retry := range []func(){
+		func() {},
+		func() { s.creates("--configure seqd") },
+		func() {
+			s.keeps("--remove seqd")
+			s.creates("--install /new.deb")
+		},
+	} {
+		s.fails(failing, "post-installation script")
+		s.sh("test ! -e " + settings)
+		retry()
+		s.purge()
+	}
+}
+
+func existingSettings(s *system) {
+	s.sh("mkdir /etc/seqd; " + editSettings + "; chmod 640 " + settings)
+	s.keeps("--install /new.deb")
+	s.purge()
+}
+
+func linkedSettings(s *system) {
+	s.sh("mkdir /etc/seqd; ln -s /srv/seqd.yaml " + settings) // The target may be on a disk that is not mounted.
+	s.keeps("--install /new.deb")
+	s.sh(editSettings)
+	s.keeps("--install /new.deb")
+	s.purge()
+	s.sh("test -s /srv/seqd.yaml")
+
+	s.sh(dpkg + " --install /0.9.0.deb; ln -sf /srv/seqd.yaml " + settings)
+	s.keeps("--install /new.deb")
+}
+
+func deletedSettings(s *system) {
+	s.sh(dpkg + " --install /0.9.0.deb; rm " + settings)
+	if out := s.keeps("--install /new.deb"); !strings.Contains(out, settings+" is missing") {
+		s.t.Errorf("an upgrade does not report the missing settings:\n%s", out)
+	}
+
+	// dpkg makes this call after a failed removal. It has no version, like that of a first installation.
+	s.sh("DPKG_MAINTSCRIPT_PACKAGE=seqd /var/lib/dpkg/info/seqd.postinst abort-remove; test ! -e " + settings)
+	s.keeps("--remove seqd")
+	s.keeps("--install /new.deb")
+}
+
+func upgradeAfterQuestion(s *system) {
+	s.sh(dpkg + " --install /0.8.0.deb; " + editSettings)
+	s.fails(dpkg+" --install /0.9.0.deb", question)
+	s.keeps("--install /new.deb")
+	s.purge()
+}
+
+func upgradeBeforeConfiguration(s *system) {
+	s.sh(dpkg + " --unpack /0.9.0.deb")
+	s.sh(dpkg + " --install /new.deb; cmp " + settingsTemplate + " " + settings)
+	s.purge()
+
+	s.sh("mkdir /etc/seqd; " + editSettings)
+	s.fails(dpkg+" --install /0.9.0.deb", question)
+	s.keeps("--install /new.deb")
+}
+
+func upgradeAfterRemoval(s *system) {
+	s.sh(dpkg + " --install /0.8.0.deb; " + editSettings)
+	s.keeps("--remove seqd")
+	s.keeps("--install /new.deb")
+}
+
+// upgradeSettings upgrades from a release after running the script edit, and goes back to each earlier release.
+func upgradeSettings(s *system, release, edit string) {
+	s.sh(dpkg + " --install /" + release + ".deb; " + edit)
+	if out := s.keeps("--install /new.deb"); strings.Contains(out, "/etc/seqd") {
+		s.t.Errorf("the upgrade has a message about /etc/seqd:\n%s", out)
+	}
+
+	// dpkg remembers the conffile of the release, so going back to the same one asks nothing.
+	s.keeps("--install /new.deb")
+	s.keeps("--install /" + release + ".deb")
+	s.keeps("--install /new.deb")
+
+	// For another release, dpkg replaces an unedited file with that release's defaults.
+	if edit == editSettings {
+		for _, other := range slices.Sorted(maps.Keys(conffileReleases)) {
+			s.keeps("--force-confold --install /" + other + ".deb")
+			s.keeps("--install /new.deb")
+		}
+	}
+
+	s.keeps("--remove seqd")
+	s.purge()
+}
+
+// backFromFirstInstallation goes back to a release that was never installed. Its package makes dpkg ask about the
+// settings, which no later package can prevent.
+func backFromFirstInstallation(s *system, release string) {
+	s.sh(dpkg + " --install /new.deb; " + editSettings)
+	s.fails(dpkg+" --install /"+release+".deb", question)
+	s.keeps("--force-confold --configure seqd")
+	s.purge()
+
+	s.sh(dpkg + " --install /new.deb")
+	s.keeps("--force-confold --install /" + release + ".deb")
+	s.keeps("--install /new.deb")
+	s.purge()
+}
+
+// upgradeAndGoBack takes a service that has a bundle from 0.8.0 to this release with apt, and back to each earlier
+// one. The client needs the bundle's settings to connect, and must never receive a duplicate.
+func upgradeAndGoBack(s *site) {
+	t := s.t
+	testskip.OnRequest(t, os.Getenv(freshEnv) != "", "make packages-check")
+
+	s.provide(1)
+	db1 := s.nodes[0]
+	if db1.init == 0 {
+		testskip.Missing(t, testskip.Root, fmt.Errorf("%s does not run systemd", db1.name))
+	}
+
+	for release := range conffileReleases {
+		content, err := os.ReadFile(releasedDeb(t, release))
+		must.OK(t, err)
+		s.put(db1, release+".deb", content)
+	}
+
+	db1.run(t, "sh", "-ec", defaultAnswers)
+	for _, line := range []string{
+		"sudo apt install ./0.8.0.deb",
+		"seqd cert --bundle 192.0.2.1",
+		"sudo seqd cert --install seqd-tls/192.0.2.1.tar",
+		"sudo systemctl restart seqd",
+		`psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders" -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`,
+	} {
+		s.enter(db1, line)
+	}
+
+	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
+	c := &client{site: s}
+	c.nextvalAt(1)
+
+	const back = "sudo dpkg --force-confold --install "
+	upgrade := "sudo apt install ./dist/" + filepath.Base(s.deb)
+	for _, line := range []string{upgrade, back + "0.9.0.deb", upgrade, back + "0.8.0.deb"} {
+		s.enter(db1, line)
+		c.nextvalAt(1)
+	}
+}
