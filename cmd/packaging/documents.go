@@ -1,6 +1,7 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -12,11 +13,21 @@ import (
 	"seqd/cmd/packaging/artifact"
 )
 
-// installed lists the files of the repository that a package holds. They keep their paths below share/doc/seqd, so that
-// the links between them work.
-var installed = []string{
-	"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE",
-	"docs/*", "docs/internals/*", "examples/README.md", "examples/*/*",
+//go:embed documents.txt
+var documentList string
+
+// installed returns the files of the source tree that a package holds. They keep their paths below share/doc/seqd, so
+// that the links between them work. They come from a list, because a directory can also hold a user's passwords and
+// keys, and a source archive has no Git to identify those.
+func installed() []string {
+	var files []string
+	for line := range strings.Lines(documentList) {
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			files = append(files, line)
+		}
+	}
+
+	return files
 }
 
 // copies lists further directories below share for some of those files. Users' scripts and configurations name these
@@ -39,37 +50,18 @@ var copies = []struct{ pattern, to string }{
 // documents returns the manual and the examples of a source tree, with paths under the directory share.
 func documents(source fs.FS, share string) ([]artifact.File, error) {
 	from := map[string]string{"doc/seqd/copyright": "LICENSE"} // This is Debian's name for the license.
-	add := func(pattern string, place func(file string) string) error {
-		found, _ := fs.Glob(source, pattern) // The patterns are valid.
-		if len(found) == 0 {
-			return fmt.Errorf("no files match %s", pattern)
-		}
-
-		for _, file := range found {
-			// Running an example can leave a cache.
-			if info, err := fs.Stat(source, file); err != nil || !info.IsDir() {
-				from[place(file)] = file
+	for _, file := range installed() {
+		from["doc/seqd/"+file] = file
+		for _, c := range copies {
+			if matches, _ := path.Match(c.pattern, file); matches { // The patterns are valid.
+				from[path.Join(c.to, path.Base(file))] = file
 			}
-		}
-
-		return nil
-	}
-
-	for _, pattern := range installed {
-		if err := add(pattern, func(file string) string { return "doc/seqd/" + file }); err != nil {
-			return nil, err
-		}
-	}
-
-	for _, c := range copies {
-		if err := add(c.pattern, func(file string) string { return path.Join(c.to, path.Base(file)) }); err != nil {
-			return nil, err
 		}
 	}
 
 	var files []artifact.File
 	for _, to := range slices.Sorted(maps.Keys(from)) {
-		text, err := fs.ReadFile(source, from[to])
+		text, err := readDocument(source, from[to])
 		if err != nil {
 			return nil, err
 		}
@@ -80,6 +72,21 @@ func documents(source fs.FS, share string) ([]artifact.File, error) {
 	}
 
 	return files, nil
+}
+
+// readDocument reads a file of the source tree. It rejects a symbolic link, which could lead to any file of the user.
+func readDocument(source fs.FS, file string) ([]byte, error) {
+	for part := file; part != "."; part = path.Dir(part) {
+		info, err := fs.Lstat(source, part)
+		if err != nil {
+			return nil, fmt.Errorf("%w; restore the file, or remove it from cmd/packaging/documents.txt", err)
+		}
+		if info.Mode()&fs.ModeSymlink != 0 {
+			return nil, fmt.Errorf("cannot package %s, because it is a symbolic link; restore the original", part)
+		}
+	}
+
+	return fs.ReadFile(source, file)
 }
 
 var link = regexp.MustCompile(`\[([^\]]+)\]\(([^):]+)\)`)

@@ -63,7 +63,7 @@ func imageFiles(architecture string, program []byte) ([]artifact.File, error) {
 		return nil, err
 	}
 
-	own, err := os.ReadFile("LICENSE")
+	own, err := readDocument(os.DirFS("."), "LICENSE")
 	if err != nil {
 		return nil, err
 	}
