@@ -156,7 +156,8 @@ func TestArchiveCopies(t *testing.T) {
 	s.postgres("CREATE ROLE reader LOGIN PASSWORD '" + archivePassword + "' IN ROLE pg_read_all_data")
 	s.expect(`^0 .*3 sequences.*from the archive`,
 		s.seqd("backup", "--archive", strings.Replace(s.url, "seqd:", "reader:", 1), drill))
-	s.expect(`^0 [^\n]*3 sequences.*from node`, s.seqd("backup", "--node", n.peer, plain))
+	s.expect(`^0 [^\n]*backed up.*from node`, s.seqd("backup", "--node", n.peer, plain))
+	s.expect(`^0 .*3 sequences`, s.seqd("restore", plain, "--dry-run"))
 	s.allocate()
 	s.stop(n)
 	s.await("^0$", func() string { return s.postgres("SELECT count(*) FROM pg_stat_activity WHERE usename = 'seqd'") })

@@ -66,7 +66,7 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 		_ = encoded.CloseWithError(err)
 	}()
 
-	summary, err := saveBackup(in, file, out, errOut)
+	summary, err := saveBackup(in, checkContents, file, out, errOut)
 	if err != nil {
 		return err
 	}

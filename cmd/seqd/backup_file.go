@@ -49,7 +49,7 @@ func replaceable(path string) error {
 
 // writeBackup saves a backup. The file belongs to the owner of its directory. The download runs as the original user,
 // because a node without certificates checks who connects.
-func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (summary string, err error) {
+func writeBackup(in io.Reader, check backupCheck, file *owner.Target, errOut io.Writer) (summary string, err error) {
 	dir := filepath.Dir(file.Path)
 
 	var f *os.File
@@ -68,7 +68,7 @@ func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (summary st
 		}
 	}()
 
-	h, summary, err := copyAndSync(in, f)
+	h, summary, err := copyAndSync(in, check, f)
 	unlock := lockDir(dir)
 	defer unlock()
 
@@ -103,8 +103,8 @@ func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (summary st
 }
 
 // copyAndSync is like copyBackup, and also syncs the file.
-func copyAndSync(in io.Reader, f *os.File) (codec.Header, string, error) {
-	h, summary, err := copyBackup(in, f)
+func copyAndSync(in io.Reader, check backupCheck, f *os.File) (codec.Header, string, error) {
+	h, summary, err := copyBackup(in, check, f)
 	if err != nil {
 		return h, "", err
 	}
@@ -189,10 +189,10 @@ func backupHeader(path string) (h codec.Header, ok bool) {
 	return h, err == nil
 }
 
-// isIntact reports whether a backup file can be restored.
+// isIntact reports whether a backup file is complete and undamaged.
 func isIntact(path string) bool {
 	err := readRegular(path, func(in io.Reader) error {
-		_, _, _, _, err := codec.ReadBackup(in)
+		_, _, err := codec.VerifyBackup(in)
 		return err
 	})
 	return err == nil

@@ -94,7 +94,7 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 
 	file, err := owner.Of(path, io.Discard)
 	if err == nil {
-		_, err = writeBackup(&content, file, io.Discard)
+		_, err = writeBackup(&content, checkFraming, file, io.Discard)
 	}
 	if info, _ := os.Stat(path); err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
 		t.Errorf("the backup is not owned by the owner of its directory (%v)", err)
@@ -112,7 +112,7 @@ func TestSyncsOfBackup(t *testing.T) {
 			file, err := owner.Of(filepath.Join(dir, "backup"), io.Discard)
 			must.OK(t, err)
 			return func() error {
-				_, err := writeBackup(&content, file, io.Discard)
+				_, err := writeBackup(&content, checkFraming, file, io.Discard)
 				return err
 			}
 		})
@@ -129,7 +129,7 @@ func TestBackupKeepsOtherClusters(t *testing.T) {
 		var warning bytes.Buffer
 		file, err := owner.Of(path, io.Discard)
 		must.OK(t, err)
-		_, err = writeBackup(backupOf(t, cluster, index), file, &warning)
+		_, err = writeBackup(backupOf(t, cluster, index), checkFraming, file, &warning)
 		must.OK(t, err)
 		entries, err := os.ReadDir(dir)
 		must.OK(t, err)
@@ -157,6 +157,36 @@ func TestBackupKeepsOtherClusters(t *testing.T) {
 	save("c", 2, true, "f=c2 f.a=a3 f.a.2=a1 f.b=b1 f.b.2=b2 f.unknown=0")
 }
 
+func TestDamagedBackupReplacesNothing(t *testing.T) {
+	dir := t.TempDir()
+	file, err := owner.Of(filepath.Join(dir, "f"), io.Discard)
+	must.OK(t, err)
+	_, err = writeBackup(backupOf(t, "a", 1), checkFraming, file, io.Discard)
+	must.OK(t, err)
+
+	next, err := io.ReadAll(backupOf(t, "a", 2))
+	must.OK(t, err)
+	changed := bytes.Clone(next)
+	changed[len(changed)/2] ^= 1
+
+	for name, stream := range map[string][]byte{
+		"empty":     nil,
+		"truncated": next[:len(next)-1],
+		"changed":   changed,
+		"extended":  append(bytes.Clone(next), 0),
+	} {
+		if _, err := writeBackup(bytes.NewReader(stream), checkFraming, file, io.Discard); err == nil {
+			t.Errorf("%s: the stream was accepted", name)
+		}
+
+		entries, err := os.ReadDir(dir)
+		must.OK(t, err)
+		if h, _ := backupHeader(file.Path); len(entries) != 1 || h.Index != 1 || !isIntact(file.Path) {
+			t.Errorf("%s: the directory has %v, and the backup has the header %+v", name, entries, h)
+		}
+	}
+}
+
 // onWrite is a writer that calls a function.
 type onWrite func() error
 
@@ -172,7 +202,7 @@ func TestBackupLocksItsDirectory(t *testing.T) {
 	must.OK(t, err)
 	var during error // The warning is printed between the two renames.
 	for _, cluster := range []string{"a", "b"} {
-		_, err = writeBackup(backupOf(t, cluster, 1), file, onWrite(func() error {
+		_, err = writeBackup(backupOf(t, cluster, 1), checkFraming, file, onWrite(func() error {
 			during = lock()
 			return nil
 		}))
@@ -185,7 +215,7 @@ func TestBackupLocksItsDirectory(t *testing.T) {
 }
 
 func TestBackupReportsFullDisk(t *testing.T) {
-	_, _, err := copyBackup(backupOf(t, "a", 1), onWrite(func() error { return syscall.ENOSPC }))
+	_, _, err := copyBackup(backupOf(t, "a", 1), checkFraming, onWrite(func() error { return syscall.ENOSPC }))
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("got %v", err)
 	}
