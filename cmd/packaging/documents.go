@@ -21,9 +21,15 @@ var documentList string
 // keys, and a source archive has no Git to identify those.
 func installed() []string {
 	var files []string
+	dir := "."
 	for line := range strings.Lines(documentList) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
-			files = append(files, line)
+		line = strings.TrimSpace(line)
+		switch {
+		case line == "" || strings.HasPrefix(line, "#"):
+		case strings.HasSuffix(line, "/"):
+			dir = line
+		default:
+			files = append(files, path.Join(dir, line))
 		}
 	}
 

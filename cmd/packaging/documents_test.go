@@ -117,9 +117,9 @@ func TestOtherFilesAreNotPackaged(t *testing.T) {
 	want, err := documents(tree, "share/")
 	must.OK(t, err)
 
-	tree["docs/link.md"] = &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte("../README.md")}
+	tree["docs/link"] = &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte("../README.md")}
 	for _, file := range []string{
-		"examples/compose/.env", "examples/compose/seqd-tls/ca.key", "examples/seqd-tls/ca.key", "docs/notes.md",
+		"examples/compose/.env", "examples/compose/seqd-tls/ca.key", "examples/seqd-tls/ca.key", "docs/my.notes.md",
 		"docs/install.md~", "examples/kubernetes/secret.yaml", "examples/node/node_modules/pg/index.js",
 		"examples/java/Order.class", "examples/python/orders_mine.py",
 	} {
