@@ -1,5 +1,7 @@
 # Prometheus configuration for seqd. Start each node with --admin-listen, and add --admin-remote if
 # Prometheus runs on another machine.
+global:
+  evaluation_interval: 10s # The default of one minute delays alerts.
 rule_files: [seqd.rules.yml]
 scrape_configs:
   - job_name: seqd # Use one job per cluster.
