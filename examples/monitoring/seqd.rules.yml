@@ -3,6 +3,8 @@
 # per cluster. Each "runbook" annotation names the section of the manual to follow.
 groups:
   - name: seqd
+    # Prometheus's default of one minute would delay the alerts. SeqdHistoryWentBack also counts evaluations.
+    interval: 10s
     rules:
       - alert: SeqdNoLeader
         # The second condition covers the case that no node reports metrics. It must not depend on the metric
@@ -71,6 +73,35 @@ groups:
           summary: "{{ $labels.instance }} has committed data that its cluster has lost"
           description: The other nodes may be repeating values. Follow the runbook before you stop or replace a node.
           runbook: docs/runbook.md#commits-lost
+
+      # This rule and the next serve SeqdHistoryWentBack. Only the leader counts, because other nodes report a low index
+      # while they start or catch up. Old samples do not count, because a dead leader's last one can stay visible for
+      # five minutes.
+      - record: seqd:leader_commit_index
+        expr: |
+          max by (job, namespace) (
+            seqd_raft_commit_index and seqd_raft_leader == 1 and time() - timestamp(seqd_raft_leader) < 30
+          )
+
+      # A cluster's commit index never decreases. The second condition finds the last index before a long outage of
+      # the cluster or of Prometheus. Ten minutes after a loss, both compare with the new history, so that they can
+      # detect another loss.
+      - record: seqd:leader_commit_index:decreased
+        expr: |
+          seqd:leader_commit_index < max_over_time(seqd:leader_commit_index[10m])
+          or seqd:leader_commit_index < last_over_time(seqd:leader_commit_index[7d] offset 10m)
+
+      - alert: SeqdHistoryWentBack
+        # The second condition keeps the alert firing for an hour, even if the new index overtakes the old one. The
+        # count and the duration ignore a single scrape, because a leader that was frozen may not know yet that it has
+        # been replaced.
+        expr: seqd:leader_commit_index:decreased or count_over_time(seqd:leader_commit_index:decreased[1h]) > 3
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} has restarted with older data, or with none"
+          description: Unless you have just restored the cluster, it may be repeating values. Follow the runbook, even if the alert has ended.
+          runbook: docs/runbook.md#history-went-back
 
       - alert: SeqdLogStalled
         expr: seqd_log_stalled == 1
