@@ -226,8 +226,9 @@ func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
 	addr := ports.AddrForTest(t)
 	config := withHosts(t, seqdserver.Sources(t, manual.Path(t, shipped+"prometheus.yml")),
 		lab.Addr(0), lab.Addr(1), lab.Addr(2))
-	config = replace(t, config, "scrape_interval: 15s", "scrape_interval: 2s") + "global: {evaluation_interval: 1s}\n"
+	config = replace(t, config, "scrape_interval: 15s", "scrape_interval: 2s")
 	rules := seqdserver.Sources(t, manual.Path(t, shipped+"seqd.rules.yml"))
+	rules = replace(t, rules, "interval: 10s", "interval: 1s")
 	rules = regexp.MustCompile(`for: (\d+s|1m)\b`).ReplaceAllString(rules, "for: 2s")
 	must.OK(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
 	must.OK(t, os.WriteFile(filepath.Join(dir, "seqd.rules.yml"), []byte(rules), 0o600))
