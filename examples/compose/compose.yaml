@@ -1,7 +1,10 @@
 # A three-node seqd cluster on one machine, for development and failover tests. See docs/testing.md.
 #
-#   SEQD_PASSWORD=secret docker compose up --wait
+#   docker compose up --wait
 #   psql 'postgresql://postgres:secret@127.0.0.1:5433,127.0.0.1:5434,127.0.0.1:5435/ids?target_session_attrs=read-write'
+#   docker compose kill seqd1
+#   docker compose up --wait
+#   docker compose down --volumes
 
 name: seqd
 
@@ -14,7 +17,8 @@ x-node: &node
 
 # All nodes get the same settings, because any of them may be the one that creates the cluster.
 x-environment: &environment
-  SEQD_PASSWORD: ${SEQD_PASSWORD:?set SEQD_PASSWORD to the password for the superuser}
+  # The superuser's password takes effect only at the first start. Set your own if other machines can reach the ports.
+  SEQD_PASSWORD: ${SEQD_PASSWORD:-secret}
   SEQD_DATABASE: ids
   SEQD_CLUSTER_LISTEN: 0.0.0.0:5533
   SEQD_CLUSTER_CERT: /etc/seqd/seqd-tls/cluster/seqd1.pem
