@@ -1,47 +1,7 @@
-# A three-node seqd cluster. docs/install.md explains how to create the two TLS secrets. With cert-manager, apply
-# cert-manager.yaml instead, and give clients ca.crt from the secret seqd-server.
+# A three-node seqd cluster. docs/kubernetes.md has the commands for every task, beginning with the two TLS secrets.
 #
-# To apply a change to this file: follow docs/install.md#updating-kubernetes-pods. A rollout can restart a pod while
-# another one is down, which stops the cluster.
-#
-# After renewing the node certificates: restart the pods, but only once all of them are ready.
-#   kubectl rollout status statefulset/seqd && kubectl rollout restart statefulset/seqd
-#
-# To scale up: raise the replicas to an odd number. Then list all pods in SEQD_JOIN, and set SEQD_BOOTSTRAP_EXPECT
-# to their number.
-#
-# To scale down: remove one pod at a time, starting with the highest number. Run
-# "kubectl exec seqd-0 -- seqd cluster remove seqd-4", reduce the replicas by one, and run
-# "kubectl delete pvc data-seqd-4". A removed node cannot start from its old data. Finally, list only the remaining
-# pods in SEQD_JOIN, and set SEQD_BOOTSTRAP_EXPECT to their number. Otherwise empty pods would wait for the removed ones.
-#
-# To attach an archive, which production clusters should have: create the role and the database as in docs/archive.md,
-# and run the following command. Then uncomment SEQD_ARCHIVE below, and apply this file.
-#   kubectl create secret generic seqd-archive --from-literal=url='postgres://seqd:PASSWORD@HOST/seqd'
-# To verify PostgreSQL's certificate, see docs/archive.md#tls.
-# If a NetworkPolicy restricts egress, let every pod reach PostgreSQL. After changing the secret, restart the pods as
-# above. To rehearse or detach, run the commands of docs/archive.md with "kubectl exec".
-#
-# After a loss of data, follow docs/backup-and-recovery.md#restore-procedure: stop the clients, start the new cluster in
-# the way that its table chooses, repeat the lost changes, and end any hold with "seqd advance --resume".
-#
-# To restore from the archive:
-# 1. Check that "seqd backup --archive URL FILE" can read the archive. Then start all pods with empty volumes.
-#      kubectl scale statefulset/seqd --replicas=0
-#      kubectl delete pvc -l app.kubernetes.io/name=seqd
-#      kubectl scale statefulset/seqd --replicas=3
-# 2. Find "--archive-restore ID" in the server log, and check that the archive's last write fits the time of the loss.
-#      kubectl logs -l app.kubernetes.io/name=seqd
-# 3. Set that ID, which works only once. Delete the pods, because a rollout would stall at the first one.
-#      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID
-#      kubectl delete pod -l app.kubernetes.io/name=seqd
-#
-# To recover a node: scale the StatefulSet to 0. In a pod that mounts that node's volume, run
-# "seqd cluster recover --hold --data-dir /var/lib/seqd/data". Move any data on the other volumes aside, and scale up.
-#
-# To restore a backup: scale to 0, and move any data on the volumes aside. In a pod that mounts the claim data-seqd-0,
-# which you may have to create again, run
-# "seqd restore FILE --hold --data-dir /var/lib/seqd/data --node-id seqd-0", and scale up again.
+# To apply a change to this file, follow docs/kubernetes.md#updating. A rollout can restart a pod while another one is
+# down, which stops the cluster.
 
 apiVersion: v1
 kind: ConfigMap
@@ -120,17 +80,19 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      # Each pod needs a machine of its own, because losing a machine with two pods stops the cluster. For a test cluster
+      # with fewer than three machines, delete the six lines of this rule.
       affinity:
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-          - weight: 100
-            podAffinityTerm:
-              topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: seqd}
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {app.kubernetes.io/name: seqd}
       containers:
       - name: seqd
-        image: registry.example.org/seqd  # Replace with the image in your registry.
+        # Replace with the image in your registry. Name a version, so that a restart never upgrades a pod.
+        image: registry.example.org/seqd:1.0.0
+        imagePullPolicy: IfNotPresent
         args: [serve]
         env:
         - name: POD_NAME

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"os"
-	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,33 +14,201 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/image/shell"
 )
 
-// readManifests returns the StatefulSet and the authentication rules of the Kubernetes manifests.
-func readManifests(t *testing.T) (set manifest, rules string) {
-	t.Helper()
+const kubernetesPage = "docs/kubernetes.md"
 
-	file, err := os.Open(filepath.Join(repository(t), "examples/kubernetes/seqd.yaml"))
-	must.OK(t, err)
-	defer file.Close()
+// manifest holds the fields of a Kubernetes object that the tests read.
+type manifest struct {
+	Kind     string
+	Metadata struct {
+		Name   string
+		Labels map[string]string
+	}
+	Spec struct {
+		podSpec `yaml:",inline"` // Set only in a Pod.
 
-	for documents := yaml.NewDecoder(file); ; {
+		PodManagementPolicy string `yaml:"podManagementPolicy"`
+		UpdateStrategy      any    `yaml:"updateStrategy"`
+
+		Template    *manifest
+		JobTemplate *manifest `yaml:"jobTemplate"`
+	}
+	Data map[string]string // Set only in a ConfigMap.
+}
+
+type podSpec struct {
+	EnableServiceLinks *bool `yaml:"enableServiceLinks"`
+	SecurityContext    struct {
+		RunAsUser int `yaml:"runAsUser"`
+	} `yaml:"securityContext"`
+	Affinity struct {
+		PodAntiAffinity struct {
+			Required []struct {
+				TopologyKey   string `yaml:"topologyKey"`
+				LabelSelector struct {
+					MatchLabels map[string]string `yaml:"matchLabels"`
+				} `yaml:"labelSelector"`
+			} `yaml:"requiredDuringSchedulingIgnoredDuringExecution"`
+		} `yaml:"podAntiAffinity"`
+	}
+	Containers []struct {
+		Image          string
+		Command, Args  []string
+		WorkingDir     string `yaml:"workingDir"`
+		Env            []variable
+		StartupProbe   probe `yaml:"startupProbe"`
+		LivenessProbe  probe `yaml:"livenessProbe"`
+		ReadinessProbe probe `yaml:"readinessProbe"`
+		Lifecycle      struct {
+			PreStop struct {
+				Exec struct{ Command []string }
+			} `yaml:"preStop"`
+		}
+		VolumeMounts []struct {
+			Name string
+			Path string `yaml:"mountPath"`
+		} `yaml:"volumeMounts"`
+	}
+}
+
+type variable struct {
+	Name, Value string
+	ValueFrom   struct {
+		SecretKeyRef struct{ Name, Key string } `yaml:"secretKeyRef"`
+	} `yaml:"valueFrom"`
+}
+
+type probe struct {
+	HTTPGet struct{ Path string } `yaml:"httpGet"`
+}
+
+// decodeObjects returns the objects of a YAML stream by their kind.
+func decodeObjects(in io.Reader) (map[string]manifest, error) {
+	objects := map[string]manifest{}
+	for documents := yaml.NewDecoder(in); ; {
 		var m manifest
 		err := documents.Decode(&m)
 		if errors.Is(err, io.EOF) {
-			return set, rules
+			return objects, nil
+		}
+		if err != nil {
+			return nil, err
 		}
 
-		must.OK(t, err)
-		switch m.Kind {
-		case "ConfigMap":
-			rules = m.Data["pg_hba.conf"]
-		case "StatefulSet":
-			set = m
+		objects[m.Kind] = m
+	}
+}
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(manual.Path(t, name))
+	must.OK(t, err)
+	return string(text)
+}
+
+// readObjects returns the objects of a file in examples/kubernetes by their kind.
+func readObjects(t *testing.T, name string) map[string]manifest {
+	t.Helper()
+	objects, err := decodeObjects(strings.NewReader(readFile(t, "examples/kubernetes/"+name)))
+	must.OK(t, err)
+	return objects
+}
+
+// readManifests returns the StatefulSet and the authentication rules of the Kubernetes manifests.
+func readManifests(t *testing.T) (set manifest, rules string) {
+	t.Helper()
+	objects := readObjects(t, "seqd.yaml")
+	return objects["StatefulSet"], objects["ConfigMap"].Data["pg_hba.conf"]
+}
+
+// shippedPods returns the pods of the servers, of a maintenance and of a backup.
+func shippedPods(t *testing.T) (server, maintenance, backup manifest) {
+	t.Helper()
+	set, _ := readManifests(t)
+	job := readObjects(t, "backup.yaml")["CronJob"].Spec.JobTemplate
+	return *set.Spec.Template, readObjects(t, "maintenance.yaml")["Pod"], *job.Spec.Template
+}
+
+// TestOnlyServersHaveTheirLabel checks that no other pod joins the services or the disruption budget, and that a
+// command that selects the servers' claims leaves the backups alone.
+func TestOnlyServersHaveTheirLabel(t *testing.T) {
+	const label = "app.kubernetes.io/name"
+	server, maintenance, backup := shippedPods(t)
+	claim := readObjects(t, "backup.yaml")["PersistentVolumeClaim"]
+
+	for name, other := range map[string]manifest{"maintenance": maintenance, "backup": backup, "claim": claim} {
+		if got := other.Metadata.Labels[label]; got == "" || got == server.Metadata.Labels[label] {
+			t.Errorf("%s: the label is %q, want one that differs from the servers'", name, got)
 		}
 	}
+}
+
+// TestPodsAvoidServers checks that two servers never share a machine, and that a maintenance pod never runs at the
+// same time as a server.
+func TestPodsAvoidServers(t *testing.T) {
+	server, maintenance, _ := shippedPods(t)
+
+	for key, pod := range map[string]manifest{"kubernetes.io/hostname": server, "kubernetes.io/os": maintenance} {
+		rules := pod.Spec.Affinity.PodAntiAffinity.Required
+		if len(rules) != 1 || rules[0].TopologyKey != key {
+			t.Fatalf("got the required rules %+v, want one for %s", rules, key)
+		}
+		if got := rules[0].LabelSelector.MatchLabels; !maps.Equal(got, server.Metadata.Labels) {
+			t.Errorf("the rule for %s selects %v, want the servers", key, got)
+		}
+	}
+}
+
+// TestPodsNameThisVersion checks the images in the manifests and in the manual. Without a version, an upgrade would
+// replace no pod, and a restart could upgrade one.
+func TestPodsNameThisVersion(t *testing.T) {
+	want := version(t)
+	server, maintenance, backup := shippedPods(t)
+	for _, pod := range []manifest{server, maintenance, backup} {
+		if got := pod.Spec.Containers[0].Image; !strings.HasSuffix(got, "/seqd:"+want) {
+			t.Errorf("the image is %s, want the tag %s", got, want)
+		}
+	}
+
+	commands := manual.Code(t, kubernetesPage, "Installing")[0]
+	for _, got := range regexp.MustCompile(`seqd[:-](\d[\d.]*)`).FindAllStringSubmatch(commands, -1) {
+		if got[1] != want {
+			t.Errorf("%s has %s, want the version %s", kubernetesPage, got[0], want)
+		}
+	}
+}
+
+// TestPodsHaveNoServiceLinks checks that the service seqd does not add variables such as SEQD_PORT to a pod.
+func TestPodsHaveNoServiceLinks(t *testing.T) {
+	server, maintenance, backup := shippedPods(t)
+	for _, pod := range []manifest{server, maintenance, backup} {
+		if links := pod.Spec.EnableServiceLinks; links == nil || *links {
+			t.Errorf("the pod with the labels %v has service links", pod.Metadata.Labels)
+		}
+	}
+}
+
+// TestPodConnectionString checks that the manual's string names a database. The default would be the user's name.
+func TestPodConnectionString(t *testing.T) {
+	text := regexp.MustCompile("`host=seqd [^`]*`").FindString(manual.Section(t, kubernetesPage, "Installing"))
+	if !strings.Contains(text, " dbname=postgres ") {
+		t.Errorf("the connection string is %q, want one with the database postgres", text)
+	}
+}
+
+// TestComposeNeedsNoVariable checks that each variable has a default. Compose expands them for every command, so a
+// required one would make "docker compose kill" and "down" fail in a shell that lacks it.
+func TestComposeNeedsNoVariable(t *testing.T) {
+	os.Expand(readFile(t, "examples/compose/compose.yaml"), func(reference string) string {
+		if !strings.Contains(reference, ":-") {
+			t.Errorf("${%s} has no default", reference)
+		}
+		return ""
+	})
 }
 
 // TestPodRequiresPasswordOverTCP checks that no address is trusted, because a sidecar proxy connects from 127.0.0.1.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
@@ -15,20 +16,27 @@ import (
 
 // TestManifestsAreStrict decodes each object into its API type and rejects unknown fields.
 func TestManifestsAreStrict(t *testing.T) {
-	text, err := os.ReadFile("../../../../examples/kubernetes/seqd.yaml")
-	if err != nil {
-		t.Fatal(err)
+	var documents [][]byte
+	for _, name := range []string{"seqd.yaml", "backup.yaml", "maintenance.yaml"} {
+		text, err := os.ReadFile("../../../../examples/kubernetes/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		documents = append(documents, bytes.Split(text, []byte("\n---\n"))...)
 	}
 
 	kinds := map[string]func() any{
 		"v1 ConfigMap":                  func() any { return new(corev1.ConfigMap) },
 		"v1 Service":                    func() any { return new(corev1.Service) },
+		"v1 Pod":                        func() any { return new(corev1.Pod) },
+		"v1 PersistentVolumeClaim":      func() any { return new(corev1.PersistentVolumeClaim) },
+		"batch/v1 CronJob":              func() any { return new(batchv1.CronJob) },
 		"policy/v1 PodDisruptionBudget": func() any { return new(policyv1.PodDisruptionBudget) },
 		"apps/v1 StatefulSet":           func() any { return new(appsv1.StatefulSet) },
 	}
 
 	seen := map[string]int{}
-	for _, document := range bytes.Split(text, []byte("\n---\n")) {
+	for _, document := range documents {
 		var head struct{ APIVersion, Kind string }
 		if err := yaml.Unmarshal(document, &head); err != nil {
 			t.Fatal(err)
