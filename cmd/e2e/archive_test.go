@@ -156,7 +156,7 @@ func TestArchiveCopies(t *testing.T) {
 	s.postgres("CREATE ROLE reader LOGIN PASSWORD '" + archivePassword + "' IN ROLE pg_read_all_data")
 	s.expect(`^0 .*3 sequences.*from the archive`,
 		s.seqd("backup", "--archive", strings.Replace(s.url, "seqd:", "reader:", 1), drill))
-	s.expect(`^0 [^\n]*backed up.*from node`, s.seqd("backup", "--node", n.peer, plain))
+	s.expect(`^0 [^\n]*backed up the data .*from node`, s.seqd("backup", "--node", n.peer, plain))
 	s.expect(`^0 .*3 sequences`, s.seqd("restore", plain, "--dry-run"))
 	s.allocate()
 	s.stop(n)

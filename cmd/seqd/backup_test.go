@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -184,6 +185,34 @@ func TestDamagedBackupReplacesNothing(t *testing.T) {
 		if h, _ := backupHeader(file.Path); len(entries) != 1 || h.Index != 1 || !isIntact(file.Path) {
 			t.Errorf("%s: the directory has %v, and the backup has the header %+v", name, entries, h)
 		}
+	}
+}
+
+// TestBackupKeepsNoData covers both files that the command reads in full: the new backup, and an earlier one of another
+// cluster.
+func TestBackupKeepsNoData(t *testing.T) {
+	const size = 15 << 20
+	store := engine.NewStore()
+	tx := engine.Begin(store.Catalog(), engine.PostgresDatabase, nil)
+	comment := &engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: strings.Repeat("x", size)}
+	must.OK(t, tx.SetComment(comment))
+	if r := store.Apply(1, tx.Commit()); r.Err != nil {
+		t.Fatal(r.Err)
+	}
+
+	var content bytes.Buffer
+	must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{}, store, &codec.Cluster{}))
+	file, err := owner.Of(filepath.Join(t.TempDir(), "f"), io.Discard)
+	must.OK(t, err)
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err = writeBackup(&content, checkFraming, file, io.Discard)
+	intact := isIntact(file.Path)
+	runtime.ReadMemStats(&after)
+
+	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || !intact || allocated > size/2 {
+		t.Errorf("allocated %d bytes for %d bytes of data; intact: %t, error: %v", allocated, size, intact, err)
 	}
 }
 
