@@ -95,7 +95,9 @@ groups:
         # The second condition keeps the alert firing for an hour, even if the new index overtakes the old one. The
         # count and the duration ignore a single scrape, because a leader that was frozen may not know yet that it has
         # been replaced.
-        expr: seqd:leader_commit_index:decreased or count_over_time(seqd:leader_commit_index:decreased[1h]) > 3
+        expr: |
+          seqd:leader_commit_index:decreased
+          or max_over_time(count_over_time(seqd:leader_commit_index:decreased[2m])[1h:1m]) > 3
         for: 30s
         labels: {severity: critical}
         annotations:

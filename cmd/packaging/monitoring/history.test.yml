@@ -80,6 +80,15 @@ tests:
       - expr: group by (job) (last_over_time(ALERTS{alertname="SeqdHistoryWentBack", alertstate="firing"}[6m]))
         eval_time: 6m
 
+  - name: single scrapes of a former leader do not add up
+    interval: 15s
+    input_series:
+      - {series: 'seqd_raft_leader{job="seqd", instance="a"}', values: '1x59'}
+      - {series: 'seqd_raft_commit_index{job="seqd", instance="a"}', values: '9000+45x11 8000 9585+45x11 8000 10170+45x11 8000 10755+45x20'}
+    promql_expr_test:
+      - expr: group by (job) (last_over_time(ALERTS{alertname="SeqdHistoryWentBack", alertstate="firing"}[15m]))
+        eval_time: 14m45s
+
   - name: clusters differ in their job or namespace, and only one starts empty
     interval: 15s
     input_series:
@@ -116,7 +125,7 @@ tests:
       # The new cluster is visible only briefly at first.
       - {series: 'seqd_raft_leader{job="flapping", instance="a"}', values: '1x5 stale 0 1 stale _x6 1x144'}
       - {series: 'seqd_raft_commit_index{job="flapping", instance="a"}', values: '900000+90x5 stale 0 21 stale _x6 30+90x144'}
-      # A restored cluster loses its data again. A silence of one hour would have expired at 65m.
+      # A restored cluster loses its data again. A silence of 75 minutes would expire at 79m.
       - {series: 'seqd_raft_leader{job="twice", instance="a"}', values: '1x5 stale 0 1x31 stale 1x119'}
       - {series: 'seqd_raft_commit_index{job="twice", instance="a"}', values: '900000+90x5 stale 0 800000+90x31 stale 21+90x119'}
     promql_expr_test:
