@@ -3,7 +3,7 @@
 #   docker compose up --wait
 #   psql 'postgresql://postgres:secret@127.0.0.1:5433,127.0.0.1:5434,127.0.0.1:5435/ids?target_session_attrs=read-write'
 #   docker compose kill seqd1
-#   docker compose up --wait
+#   docker compose start seqd1
 #   docker compose down --volumes
 
 name: seqd
