@@ -98,6 +98,7 @@ spec:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - {name: SEQD_DATA_DIR, value: /var/lib/seqd/data}
+        - {name: TMPDIR, value: /var/lib/seqd}  # For seqd advance, because the root file system is read-only.
         # Without a host, each port accepts both IPv4 and IPv6, whichever the cluster uses.
         - {name: SEQD_LISTEN, value: ":5433"}
         - {name: SEQD_HBA_FILE, value: /etc/seqd/rules/pg_hba.conf}

@@ -65,15 +65,38 @@ func (k *kubernetes) nextvalAfter(last int) int {
 	return value
 }
 
+// storedIDs is the file for seqd advance, without its line for seqd. The key is ahead of seqd, so the command needs
+// its temporary file.
+const storedIDs = `
+databases:
+  shop: postgres://seqd:secret@%s/seqd
+sequences:
+  orders:
+    keys: counters
+    queries: {shop: "SELECT 'acme', 1000000"}
+    queries-without-key: none
+`
+
+// postgres starts a PostgreSQL that the pods can reach, with the role and the database seqd, and returns its address.
+func (k *kubernetes) postgres() string {
+	l, err := net.Listen("tcp", k.lab.ClientAddr()+":0")
+	must.OK(k.t, err)
+	serveArchive(k.t, l)
+	return l.Addr().String()
+}
+
 // TestPodRestores follows the manual's procedures that end with a hold.
 func TestPodRestores(t *testing.T) {
 	k := newKubernetes(t)
+	k.sql("seqd-0", "create extension seqd_keys")
+	k.sql("seqd-0", "select nextval('orders', 'acme')")
 	k.follow(k.code("Getting a backup file", 0))
 	k.follow(`echo 'COMMENT ON SEQUENCE orders IS NULL' >lost-changes.sql`)
 
 	procedure := manual.Section(t, kubernetesPage, "Restoring and recovering")
 	server := regexp.MustCompile("`(seqd: [^`]*)`").FindStringSubmatch(procedure)
-	k.follow(fmt.Sprintf(`printf '%s\nsequences: {orders: {keys: none, queries: none}}' >ids.yaml`, server[1]))
+	file := server[1] + fmt.Sprintf(storedIDs, k.postgres())
+	must.OK(t, os.WriteFile(filepath.Join(k.shell.Dir, "ids.yaml"), []byte(file), 0o600))
 
 	last := k.nextvalAfter(0)
 	for _, heading := range []string{"Restoring a backup", "Recovering from loss of quorum", "Merging the nodes' data"} {
@@ -94,11 +117,7 @@ func TestPodRestores(t *testing.T) {
 // TestPodArchive follows the manual to attach an archive, to rehearse a restore from it, and to restore it.
 func TestPodArchive(t *testing.T) {
 	k := newKubernetes(t)
-	l, err := net.Listen("tcp", k.lab.ClientAddr()+":0")
-	must.OK(t, err)
-	serveArchive(t, l)
-
-	k.follow(strings.Replace(k.code("Attaching an archive", 0), "PASSWORD@HOST", "secret@"+l.Addr().String(), 1))
+	k.follow(strings.Replace(k.code("Attaching an archive", 0), "PASSWORD@HOST", "secret@"+k.postgres(), 1))
 	k.follow(k.code("Updating", 0))
 	sqltest.Eventually(t, "the archive is attached", func() bool {
 		return strings.Contains(k.follow(k.code("Attaching an archive", 1)), " attached")
