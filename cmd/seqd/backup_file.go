@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -51,10 +52,12 @@ func replaceable(path string) error {
 // because a node without certificates checks who connects.
 func writeBackup(in io.Reader, check backupCheck, file *owner.Target, errOut io.Writer) (summary string, err error) {
 	dir := filepath.Dir(file.Path)
+	partial := "." + filepath.Base(file.Path) + ".partial-"
 
 	var f *os.File
 	err = file.Do(func() (err error) {
-		f, err = os.CreateTemp(dir, "."+filepath.Base(file.Path)+".*")
+		removeAbandoned(dir, partial)
+		f, err = os.CreateTemp(dir, partial+"*")
 		return err
 	})
 	if err != nil {
@@ -100,6 +103,24 @@ func writeBackup(in io.Reader, check backupCheck, file *owner.Target, errOut io.
 		renamed = true
 		return syncDir(dir)
 	})
+}
+
+// abandonedAfter is the time without a write after which a partial file cannot belong to a running backup.
+const abandonedAfter = time.Hour
+
+// removeAbandoned removes the partial files that killed backups have left in a directory, so that they do not fill the
+// disk. Their names begin with prefix. A failure is ignored, because it must not prevent the new backup.
+func removeAbandoned(dir, prefix string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), prefix) || !e.Type().IsRegular() {
+			continue
+		}
+
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
+		}
+	}
 }
 
 // copyAndSync is like copyBackup, and also syncs the file.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/otheruser"
@@ -104,8 +105,8 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 
 func TestSyncsOfBackup(t *testing.T) {
 	synctrace.Check(t, `
-		+.backup.N sync .backup.N
-		-.backup.N +backup sync .`,
+		+.backup.partial-N sync .backup.partial-N
+		-.backup.partial-N +backup sync .`,
 		func(dir string) func() error {
 			var content bytes.Buffer
 			must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"},
@@ -184,6 +185,37 @@ func TestDamagedBackupReplacesNothing(t *testing.T) {
 		must.OK(t, err)
 		if h, _ := backupHeader(file.Path); len(entries) != 1 || h.Index != 1 || !isIntact(file.Path) {
 			t.Errorf("%s: the directory has %v, and the backup has the header %+v", name, entries, h)
+		}
+	}
+}
+
+func TestBackupRemovesAbandonedFiles(t *testing.T) {
+	dir := t.TempDir()
+	files := []struct {
+		name    string
+		age     time.Duration
+		removed bool
+	}{
+		{".f.partial-1", 2 * abandonedAfter, true},
+		{".f.partial-2", time.Minute, false}, // Another backup is running.
+		{".g.partial-3", 2 * abandonedAfter, false},
+		{".f.20270103", 2 * abandonedAfter, false},
+	}
+
+	for _, f := range files {
+		path := filepath.Join(dir, f.name)
+		must.OK(t, os.WriteFile(path, []byte("seqdback"), 0o600))
+		must.OK(t, os.Chtimes(path, time.Time{}, time.Now().Add(-f.age)))
+	}
+
+	file, err := owner.Of(filepath.Join(dir, "f"), io.Discard)
+	must.OK(t, err)
+	_, err = writeBackup(backupOf(t, "a", 1), checkFraming, file, io.Discard)
+	must.OK(t, err)
+
+	for _, f := range files {
+		if _, err := os.Stat(filepath.Join(dir, f.name)); (err != nil) != f.removed {
+			t.Errorf("%s: got %v, want it removed: %t", f.name, err, f.removed)
 		}
 	}
 }
