@@ -80,8 +80,8 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Each pod needs a machine of its own, because losing a machine with two pods stops the cluster. For a test cluster
-      # with fewer than three machines, delete the six lines of this rule.
+      # Each pod needs a machine of its own, because losing a machine with two pods stops the cluster. For a test
+      # cluster with fewer than three machines, delete the six lines of this rule.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

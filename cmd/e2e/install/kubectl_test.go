@@ -112,11 +112,7 @@ func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 		return nil
 	}
 	if setting, ok := strings.CutPrefix(line, "set env statefulset/seqd "); ok {
-		name, value, _ := strings.Cut(setting, "=")
-		container := &k.set.Spec.Template.Spec.Containers[0]
-		container.Env = append(container.Env, variable{Name: name, Value: value})
-		k.revision++
-		k.replace(2) // A rollout begins although no pod is ready, and then waits for this one.
+		k.setEnv(setting)
 		return nil
 	}
 
@@ -181,6 +177,21 @@ func (k *kubernetes) apply() {
 		k.scaledDown = false
 		k.startAll()
 	}
+}
+
+// setEnv adds a variable to the servers, as NAME=VALUE, or removes one, as NAME-.
+func (k *kubernetes) setEnv(setting string) {
+	container := &k.set.Spec.Template.Spec.Containers[0]
+	k.revision++
+
+	if name, value, ok := strings.Cut(setting, "="); ok {
+		container.Env = append(container.Env, variable{Name: name, Value: value})
+		k.replace(2) // A rollout begins although no pod is ready, and then waits for this one.
+		return
+	}
+
+	container.Env = slices.DeleteFunc(container.Env, func(v variable) bool { return v.Name+"-" == setting })
+	k.rollOut()
 }
 
 // resolve sets the values of the variables that refer to a secret.

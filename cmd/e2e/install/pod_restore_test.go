@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,23 +34,23 @@ func (k *kubernetes) follow(script string) string {
 	return out
 }
 
-// stopOldCluster takes step 1 of a restore. Each volume must keep its data, under a name that no server reads.
-func (k *kubernetes) stopOldCluster() {
+// stopOldCluster takes step 1 of a restore. It then tries to start the servers although the new cluster has no source,
+// which must leave the old data in place.
+func (k *kubernetes) stopOldCluster(prematureStart string) {
 	k.t.Helper()
 
-	const heading = "1. Stop the old cluster and its clients"
-	k.follow(k.code(heading, 0) + k.code(heading, 2))
-
-	old := strings.TrimSpace(k.follow("echo $old"))
-	for i := range 3 {
-		volume := k.volume(fmt.Sprint("data-seqd-", i))
-		if _, err := os.Stat(filepath.Join(volume, "data")); err == nil {
-			k.t.Errorf("seqd-%d could start from its old data", i)
-		}
-
-		_, err := os.Stat(filepath.Join(volume, old, "identity.json"))
-		must.OK(k.t, err)
+	k.follow(k.code("1. Stop the old cluster and its clients", 0))
+	before := k.directories("data.*")
+	if out, ok := k.enter(prematureStart); ok || len(k.running) > 0 || k.directories("data.*") != before {
+		k.t.Fatalf("the data was moved aside, or the servers have started:\n%s", out)
 	}
+}
+
+// directories counts the data directories on all volumes whose names match a pattern.
+func (k *kubernetes) directories(pattern string) int {
+	found, err := filepath.Glob(filepath.Join(k.volume("data-seqd-*"), pattern, "identity.json"))
+	must.OK(k.t, err)
+	return len(found)
 }
 
 // nextvalAfter checks that the cluster has three nodes, and returns its next value, which must be above last.
@@ -99,13 +100,21 @@ func TestPodRestores(t *testing.T) {
 	must.OK(t, os.WriteFile(filepath.Join(k.shell.Dir, "ids.yaml"), []byte(file), 0o600))
 
 	last := k.nextvalAfter(0)
+	start := k.code("Starting the servers", 0)
 	for _, heading := range []string{"Restoring a backup", "Recovering from loss of quorum", "Merging the nodes' data"} {
 		t.Log(heading)
-		k.stopOldCluster()
-		k.follow(strings.Join(manual.Code(t, kubernetesPage, heading), ""))
+		k.stopOldCluster(start)
+		k.stopOldCluster(k.code("Restoring the archive", 0)) // This cluster has no archive.
+		for _, script := range manual.Code(t, kubernetesPage, heading) {
+			k.follow(script)
+		}
 
-		if out, _ := k.enter(k.code("Starting the servers", 0)); !strings.Contains(out, "degraded: on hold") {
+		old := k.directories("data") + k.directories("data.*")
+		if out, _ := k.enter(start); !strings.Contains(out, "degraded: on hold") {
 			t.Fatalf("the cluster does not report a hold:\n%s", out)
+		}
+		if aside := k.directories("data.*"); aside != old {
+			t.Errorf("%d old data directories are kept aside, want %d", aside, old)
 		}
 
 		k.follow(k.code("Repeating the lost changes", 0))
@@ -128,11 +137,15 @@ func TestPodArchive(t *testing.T) {
 	k.follow(start + k.code(files, 3) + k.code(files, 4))
 
 	const heading = "Restoring the archive"
-	k.stopOldCluster()
+	k.stopOldCluster(k.code("Starting the servers", 0))
 	k.follow(k.code(heading, 0))
 	id := k.awaitRestoreHint(k.code(heading, 1))
 	k.follow(strings.Replace(k.code(heading, 2), "=ID", "="+id, 1))
 	k.nextvalAfter(10_000_000) // A restore skips the margin.
+
+	if env := k.running["seqd-0"].env; slices.Contains(env, "SEQD_ARCHIVE_RESTORE="+id) {
+		t.Errorf("the pods could restore the archive again: %v", env)
+	}
 }
 
 // awaitRestoreHint repeats a command until it shows the ID to restore. Kubernetes must neither restart the empty pods
