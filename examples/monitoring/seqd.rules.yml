@@ -74,7 +74,7 @@ groups:
           description: The other nodes may be repeating values. Follow the runbook before you stop or replace a node.
           runbook: docs/runbook.md#commits-lost
 
-      # This rule and the next serve SeqdHistoryWentBack. Only the leader counts, because other nodes report a low index
+      # The next three rules serve SeqdHistoryWentBack. Only the leader counts, because other nodes report a low index
       # while they start or catch up. Old samples do not count, because a dead leader's last one can stay visible for
       # five minutes.
       - record: seqd:leader_commit_index
@@ -91,13 +91,13 @@ groups:
           seqd:leader_commit_index < max_over_time(seqd:leader_commit_index[10m])
           or seqd:leader_commit_index < last_over_time(seqd:leader_commit_index[7d] offset 10m)
 
+      # One scrape is not enough, because a leader that was frozen may not know yet that it has been replaced.
+      - record: seqd:leader_commit_index:decrease_confirmed
+        expr: count_over_time(seqd:leader_commit_index:decreased[2m]) > 3
+
       - alert: SeqdHistoryWentBack
-        # The second condition keeps the alert firing for an hour, even if the new index overtakes the old one. The
-        # count and the duration ignore a single scrape, because a leader that was frozen may not know yet that it has
-        # been replaced.
-        expr: |
-          seqd:leader_commit_index:decreased
-          or max_over_time(count_over_time(seqd:leader_commit_index:decreased[2m])[1h:1m]) > 3
+        # The second condition keeps the alert firing for an hour, even if the new index overtakes the old one.
+        expr: seqd:leader_commit_index:decreased or max_over_time(seqd:leader_commit_index:decrease_confirmed[1h])
         for: 30s
         labels: {severity: critical}
         annotations:

@@ -80,7 +80,7 @@ tests:
       - expr: group by (job) (last_over_time(ALERTS{alertname="SeqdHistoryWentBack", alertstate="firing"}[6m]))
         eval_time: 6m
 
-  - name: single scrapes of a former leader do not add up
+  - name: single scrapes of a former leader, minutes apart, do not add up
     interval: 15s
     input_series:
       - {series: 'seqd_raft_leader{job="seqd", instance="a"}', values: '1x59'}
@@ -88,6 +88,17 @@ tests:
     promql_expr_test:
       - expr: group by (job) (last_over_time(ALERTS{alertname="SeqdHistoryWentBack", alertstate="firing"}[15m]))
         eval_time: 14m45s
+
+  - name: the alert fires without a pause if the new index overtakes the old one after 45 seconds
+    interval: 15s
+    input_series:
+      - {series: 'seqd_raft_leader{job="seqd", instance="a"}', values: '1x25'}
+      - {series: 'seqd_raft_commit_index{job="seqd", instance="a"}', values: '9000+45x11 8000+10x2 9800+45x10'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="SeqdHistoryWentBack", alertstate="pending"}[6m])
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="SeqdHistoryWentBack", alertstate="pending", job="seqd", severity="critical"}', value: 3}
 
   - name: clusters differ in their job or namespace, and only one starts empty
     interval: 15s
