@@ -109,11 +109,13 @@ func writeBackup(in io.Reader, check backupCheck, file *owner.Target, errOut io.
 const abandonedAfter = time.Hour
 
 // removeAbandoned removes the partial files that killed backups have left in a directory, so that they do not fill the
-// disk. Their names begin with prefix. A failure is ignored, because it must not prevent the new backup.
+// disk. Their names are prefix and a number. A failure is ignored, because it must not prevent the new backup.
 func removeAbandoned(dir, prefix string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), prefix) || !e.Type().IsRegular() {
+		number, hasPrefix := strings.CutPrefix(e.Name(), prefix)
+		isPartial := hasPrefix && strings.Trim(number, "0123456789") == "" && e.Type().IsRegular()
+		if !isPartial {
 			continue
 		}
 

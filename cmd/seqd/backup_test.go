@@ -198,6 +198,7 @@ func TestBackupRemovesAbandonedFiles(t *testing.T) {
 	}{
 		{".f.partial-1", 2 * abandonedAfter, true},
 		{".f.partial-2", time.Minute, false}, // Another backup is running.
+		{".f.partial-1.keep", 2 * abandonedAfter, false},
 		{".g.partial-3", 2 * abandonedAfter, false},
 		{".f.20270103", 2 * abandonedAfter, false},
 	}
