@@ -143,6 +143,9 @@ func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 		k.scaledDown = true
 	case "get pvc -l app.kubernetes.io/name=seqd -o jsonpath={.items[*].metadata.name}":
 		fmt.Fprint(h.Stdout, "data-seqd-0 data-seqd-1 data-seqd-2")
+	case "get pvc -l app.kubernetes.io/name=seqd --field-selector metadata.name!=data-seqd-0 " +
+		"-o jsonpath={.items[*].metadata.name}":
+		fmt.Fprint(h.Stdout, "data-seqd-1 data-seqd-2")
 	case "apply -f -":
 		return k.startMaintenance(h.Stdin)
 	case "wait pod -l app.kubernetes.io/name=seqd-maintenance --for=condition=Ready --timeout=5m",

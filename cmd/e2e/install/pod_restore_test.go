@@ -104,9 +104,13 @@ func TestPodRestores(t *testing.T) {
 	for _, heading := range []string{"Restoring a backup", "Recovering from loss of quorum", "Merging the nodes' data"} {
 		t.Log(heading)
 		k.stopOldCluster(start)
-		k.stopOldCluster(k.code("Restoring the archive", 0)) // This cluster has no archive.
+		k.follow(k.code("Restoring a backup", 0)) // The operator abandons this first attempt.
 		for _, script := range manual.Code(t, kubernetesPage, heading) {
 			k.follow(script)
+		}
+
+		if _, err := os.Stat(k.volume("data-seqd-0/data")); err != nil {
+			t.Errorf("without the other claims, the servers would start an empty cluster: %v", err)
 		}
 
 		old := k.directories("data") + k.directories("data.*")
@@ -137,6 +141,16 @@ func TestPodArchive(t *testing.T) {
 	k.follow(start + k.code(files, 3) + k.code(files, 4))
 
 	const heading = "Restoring the archive"
+	k.follow("mv seqd.yaml attached.yaml; cp seqd.yaml.bak seqd.yaml")
+	k.stopOldCluster(k.code(heading, 0)) // The manifest has no archive.
+	k.follow("mv attached.yaml seqd.yaml")
+
+	const secret = "seqd-archive/url"
+	url := k.literals[secret]
+	k.literals[secret] = strings.Replace(url, "secret", "wrong", 1)
+	k.stopOldCluster(k.code(heading, 0)) // The archive cannot be read.
+	k.literals[secret] = url
+
 	k.stopOldCluster(k.code("Starting the servers", 0))
 	k.follow(k.code(heading, 0))
 	id := k.awaitRestoreHint(k.code(heading, 1))
