@@ -53,6 +53,7 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.suspended_sequences", "SELECT string_agg(sequencename, ',') FROM seqd.suspended_sequences",
 		"lost lost lost lost lost"},
 	{"seqd.suspended_sequences", "SELECT count(*) FROM seqd.suspended_sequences()", "1 1 1 1 1"},
+	{"seqd.has_stale_keys", "SELECT seqd.has_stale_keys('s')", "f f f f f"},
 	{"seqd.resume", "SELECT seqd.resume('lost')", "denied denied denied denied t"},
 	{"seqd.resume_keys", "SELECT seqd.resume_keys('lost', 5)", "denied denied denied denied t"},
 	{"seqd.remove_key_offset", "SELECT seqd.remove_key_offset('s')", "denied denied denied denied f"},

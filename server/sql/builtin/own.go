@@ -31,6 +31,7 @@ func own() []*Function {
 				"o reason text, o hint text"),
 		ownFunction(9924, "remove_key_offset", "i sequence regclass, o removed bool"),
 		ownFunction(9925, "end_hold", "o ended bool"),
+		ownFunction(9926, "has_stale_keys", "i sequence regclass, o has_stale_keys bool"),
 		ownFunction(9900, "nextval_range", "i sequence regclass, i count int8, o first int8, o last int8"),
 		ownFunction(9901, "lease", "i pool text, i duration interval, o number int8, o token int8"),
 		ownFunction(9902, "renew", "i pool text, i number int8, i token int8, o renewed bool"),

@@ -15,7 +15,7 @@ import (
 func init() {
 	registerAnySize(map[string]Func{"seqd_keys.nextval": nextKeyed, "seqd_keys.nextval_request": nextKeyed,
 		"seqd_keys.nextvals": nextKeyedArray, "seqd_keys.nextvals_requests": nextKeyedArray})
-	register(map[string]Func{"seqd.remove_key_offset": removeKeyOffset})
+	register(map[string]Func{"seqd.remove_key_offset": removeKeyOffset, "seqd.has_stale_keys": hasStaleKeys})
 	registerSets(map[string]SetFunc{"seqd.stat_keys": statKeys})
 }
 
@@ -119,6 +119,19 @@ func changeKeptKeys(s Session, function string, seq *engine.Sequence, change fun
 	kept := db.KeptKeys(seq.OID)
 	change(&kept)
 	return tx.SetKeptKeys(seq.OID, kept)
+}
+
+// hasStaleKeys implements seqd.has_stale_keys. Like the suspension that it implies, the result is public.
+func hasStaleKeys(s Session, _ *Call, a []Value) (Value, error) {
+	defer s.IgnoreReads()()
+
+	seq, err := s.Sequence(engine.OID(a[0].OID()))
+	if err != nil {
+		return Value{}, err
+	}
+
+	set, err := new(keyext.Reader).Counters(s, seq.OID)
+	return pgtypes.NewBool(set.Stale()), err
 }
 
 // statKeys implements seqd.stat_keys. It returns a row for each sequence of the database that has keys or an

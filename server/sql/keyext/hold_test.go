@@ -62,6 +62,24 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 	c.expect("SHOW seqd.restored", "[[off]]")
 }
 
+// TestKeysAreStaleUntilALoad runs each statement on keys that were just restored.
+func TestKeysAreStaleUntilALoad(t *testing.T) {
+	for sql, want := range map[string]string{
+		"SELECT seqd.advance('s', 1000)":                                  "[[t]]",
+		"BEGIN; INSERT INTO sequence_keys VALUES ('s', 'k', 9); ROLLBACK": "[[t]]",
+		"INSERT INTO sequence_keys VALUES ('s', 'k', 1)":                  "[[f]]",
+		"INSERT INTO sequence_requests VALUES ('s', 'k', 'r', 9)":         "[[f]]",
+		"SELECT seqd.resume_keys('s')":                                    "[[f]]",
+	} {
+		c, _ := startHeld(t, setUp+"; INSERT INTO sequence_keys VALUES ('s', 'k', 1); CREATE SEQUENCE keyless; CREATE TABLE t ()")
+		c.expect(sql, "")
+		c.expect("SELECT seqd.has_stale_keys('s')", want)
+
+		c.expect("SELECT seqd.has_stale_keys('keyless'), seqd.has_stale_keys(NULL) IS NULL", "[[f t]]")
+		c.expect("SELECT seqd.has_stale_keys('t')", "42809")
+	}
+}
+
 func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 	c, dump := startHeld(t, setUp+"; CREATE SEQUENCE mixed MAXVALUE 1000000 WITH (values = shuffled)")
 	dump.expect(dumpHeader, "")
