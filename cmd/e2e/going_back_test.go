@@ -35,7 +35,7 @@ func TestGoingBack(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.NeedsRelease)
 
-	old := earlierRelease(t, newestWithOlderFormat())
+	old := seqdserver.ReleaseForTest(t, newestWithOlderFormat())
 	steps := manual.Blocks(manual.Section(t, "docs/clusters.md", "Going back"))
 
 	for name, archived := range map[string]bool{"without an archive": false, "with an archive": true} {
@@ -54,7 +54,7 @@ func TestGoingBackWithoutSwitch(t *testing.T) {
 		return // Every upgrade ends with a switch, which TestGoingBack covers.
 	}
 
-	old := earlierRelease(t, newest.commit)
+	old := seqdserver.ReleaseForTest(t, newest.commit)
 	t.Run(newest.commit, func(t *testing.T) {
 		s := newArchiveSite(t, clusterNodes)
 		flags := []string{"--archive", s.url}

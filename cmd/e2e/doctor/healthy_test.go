@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
@@ -51,12 +50,7 @@ func TestHealthyDesignsKeepPassing(t *testing.T) {
 	t.Parallel()
 
 	pg := pgserver.ForTest(t, pgserver.Options{})
-	earlier, err := seqdserver.Release("82b60d77")
-	if errors.Is(err, seqdserver.ErrNoHistory) {
-		testskip.Missing(t, testskip.History, err)
-	}
-
-	must.OK(t, err)
+	earlier := seqdserver.ReleaseForTest(t, "82b60d77")
 
 	admin := sqltest.Connect(t, pg.DSN("postgres"))
 	admin.Exec("CREATE ROLE clerk")

@@ -96,12 +96,7 @@ func TestDumpOverSecretInUse(t *testing.T) {
 func TestLoadsDuringAnUpgrade(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRelease)
 
-	old, err := seqdserver.Release("dc7cec54")
-	if errors.Is(err, seqdserver.ErrNoHistory) {
-		testskip.Missing(t, testskip.History, err)
-	}
-
-	must.OK(t, err)
+	old := seqdserver.ReleaseForTest(t, "dc7cec54")
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir(), Binary: old})
 	must.OK(t, c.AwaitVoters())
 	on := func(node int) *session { return connect(t, dsn(c.Nodes[node], "postgres")) }

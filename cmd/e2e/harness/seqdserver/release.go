@@ -8,8 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testenv"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // ErrNoHistory reports that the source of an earlier release is unavailable, because this checkout lacks the Git
@@ -22,6 +25,19 @@ func Release(commit string) (string, error) {
 		return buildRelease(commit, filepath.Join(dir, "seqd"))
 	})
 	return filepath.Join(dir, "seqd"), err
+}
+
+// ReleaseForTest is like Release, but skips or fails the test if it cannot return a binary.
+func ReleaseForTest(t *testing.T, commit string) string {
+	t.Helper()
+
+	bin, err := Release(commit)
+	if errors.Is(err, ErrNoHistory) {
+		testskip.Missing(t, testskip.History, err)
+	}
+
+	must.OK(t, err)
+	return bin
 }
 
 func buildRelease(commit, bin string) error {
