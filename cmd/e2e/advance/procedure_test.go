@@ -42,6 +42,7 @@ const oddKey = `E'it''s "ü", \\.\n\t:ids $$'`
 type company struct {
 	t           *testing.T
 	dir, node   string
+	binary      string // of the next server; "" for the current one
 	server      *seqdserver.Server
 	ids, eu, us *tooltest.Database
 	documents   []*tooltest.Database // The database of each document, by ID.
@@ -66,6 +67,7 @@ func (c *company) start(dataDir string) {
 	c.server = seqdserver.ForTest(c.t, seqdserver.Options{
 		DataDir: filepath.Join(c.dir, dataDir),
 		Args:    []string{"--cluster-listen", c.node},
+		Binary:  c.binary,
 	})
 	c.ids = tooltest.On(c.t, c.server, "postgres")
 }

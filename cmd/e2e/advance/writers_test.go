@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/tooltest"
@@ -81,15 +82,53 @@ CREATE TABLE py PARTITION OF p DEFAULT; INSERT INTO p TABLE t; INSERT INTO p SEL
 	tooltest.WantLine(t, out, "no_gap", "advanced")
 	tooltest.WantLine(t, out, "warning: no_gap: ", "still open", "seqd can return them again")
 	for _, name := range []string{"other_table", "other_partition"} {
-		tooltest.WantLine(t, out, name, "1 number assigned")
+		tooltest.WantLine(t, out, "error: ", name, "while another entry has an error")
 		if strings.Contains(out, "warning: "+name+": the transaction") {
 			t.Errorf("false alarm for %s:\n%s", name, out)
 		}
 	}
 
-	if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != 2 {
+	if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = 'w'"); n != 0 {
 		t.Errorf("%d numbers were assigned:\n%s", n, out)
 	}
+}
+
+// TestWriterPreparesDuringTheWait lets a transaction lose its process while the run is waiting for it. seqd is already
+// past the stored IDs, so the run does not look for writers a second time.
+func TestWriterPreparesDuringTheWait(t *testing.T) {
+	t.Parallel()
+
+	postgres := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
+		"max_prepared_transactions": "1",
+		"log_statement":             "all",
+		"log_min_messages":          "log",
+	}})
+	shop := tooltest.NewDatabase(t, postgres.Port, withGap)
+	ids := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 3)")
+	file := advanceFile(ids, shop, shop, entryIn("none", "SELECT id FROM t"))
+
+	writer := sqltest.Connect(t, shop.DSN())
+	writer.Exec("BEGIN; INSERT INTO t VALUES (4, 'x', 'late')")
+
+	done := make(chan []byte, 1)
+	go func() {
+		out, _ := seqdserver.Cmd(t.Context(), "advance", file).CombinedOutput()
+		done <- out
+	}()
+
+	sqltest.Eventually(t, "the run is polling the locks", func() bool { // Its first two queries precede the wait.
+		return strings.Count(postgres.Log(), "virtualtransaction") > 2
+	})
+
+	writer.Exec("PREPARE TRANSACTION 'late'")
+	wantWarning(t, string(<-done), "on public.t in database a is still open")
+
+	// A run that would assign a number says how to end it.
+	_, file = gaplessFile(t, shop, map[string]string{"s": "SELECT k, r, id FROM t"})
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--gaps", "fill"),
+		"error: s: a prepared transaction", "pg_prepared_xacts", "ROLLBACK PREPARED")
+	writer.Exec("ROLLBACK PREPARED '" + shop.Rows("SELECT gid FROM pg_prepared_xacts").First() + "'")
+	tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
 }
 
 // A role that cannot read the catalog of sequences can still see the locks.

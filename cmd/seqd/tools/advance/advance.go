@@ -3,12 +3,12 @@
 // Each line of the report is a job. A run takes all jobs through one phase before it starts the next:
 //  1. Validate the names, and the columns of the queries.
 //  2. Read the stored IDs, and compare them with seqd. A check and a dry run end here.
-//  3. Advance.
+//  3. Advance. The jobs that assign gapless numbers come last.
 //  4. Read again, to notice IDs that are still being stored and do not come from seqd. Then pass any old pool of IDs.
 //  5. Resume, if that was requested.
 //
-// Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job. A
-// run resumes nothing unless every job has passed the first four phases.
+// Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job, and
+// those that have yet to assign numbers. A run resumes nothing unless every job has passed the first four phases.
 //
 // Invariant: a job reads a position in seqd after the snapshot of the stored IDs was taken. An ID is allocated before
 // it is stored, so a healthy cluster is never behind, even while applications write.
@@ -107,6 +107,8 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 		r.report.Error = "interrupted"
 	}
 
+	r.report.warnAboutAssignments()
+
 	return r.report
 }
 
@@ -127,25 +129,26 @@ func (r *run) execute(ctx context.Context) {
 		r.steps *= 3
 	}
 
-	r.phase(ctx, "", job.validate)
+	r.phase(ctx, r.jobs, "", job.validate)
 	if r.Check {
-		r.phase(ctx, "checking ", r.check)
+		r.phase(ctx, r.jobs, "checking ", r.check)
 		return
 	}
 
 	if !r.readFailed {
-		r.phase(ctx, "reading ", job.read)
+		r.phase(ctx, r.jobs, "reading ", job.read)
 	}
 	if r.readFailed || ctx.Err() != nil {
 		return
 	}
 
 	r.report.read = true
+	r.phase(ctx, r.jobs, "", r.checkMayAssign)
 	if !r.DryRun {
 		r.change(ctx)
 	}
 
-	resumes := r.Resume && ctx.Err() == nil && !slices.ContainsFunc(r.report.Results, (*Result).failed)
+	resumes := r.Resume && ctx.Err() == nil && !r.report.hasFailedJob()
 
 	for _, j := range r.jobs {
 		if ordinary, ok := j.(*ordinaryJob); ok && !ordinary.failed() {
@@ -165,12 +168,23 @@ func (r *run) execute(ctx context.Context) {
 func (r *run) change(ctx context.Context) {
 	settled := time.Now().Add(r.Waits.Settle)
 
-	r.phase(ctx, "advancing ", func(j job, ctx context.Context) error {
-		r.report.changing = true
-		return j.advance(ctx)
-	})
+	var assigning, others []job
+	for _, j := range r.jobs {
+		if j.result().Assigned > 0 {
+			assigning = append(assigning, j)
+		} else {
+			others = append(others, j)
+		}
+	}
 
-	r.phase(ctx, "verifying ", func(j job, ctx context.Context) error {
+	r.steps += len(assigning)
+	r.phase(ctx, others, "advancing ", r.advance)
+	r.phase(ctx, assigning, "confirming ", func(j job, ctx context.Context) error {
+		return j.(*keysJob).confirmGaps(ctx)
+	})
+	r.phase(ctx, assigning, "advancing ", r.advance)
+
+	r.phase(ctx, r.jobs, "verifying ", func(j job, ctx context.Context) error {
 		if result := j.result(); result.Status == OK && !result.isSuspended() {
 			return nil // The first read was a check, which seqd has passed while it was serving.
 		}
@@ -181,12 +195,33 @@ func (r *run) change(ctx context.Context) {
 		return j.verify(ctx)
 	})
 
-	r.phase(ctx, "", job.passPool)
+	r.phase(ctx, r.jobs, "", job.passPool)
 }
 
-// phase calls step for each job that has not failed. A phase without a verb is too short to show progress.
-func (r *run) phase(ctx context.Context, verb string, step func(job, context.Context) error) {
-	for _, j := range r.jobs {
+// advance makes the changes of a job.
+func (r *run) advance(j job, ctx context.Context) error {
+	if err := r.checkMayAssign(j, ctx); err != nil {
+		return err
+	}
+
+	r.report.changing = true
+	return j.advance(ctx)
+}
+
+// checkMayAssign returns a refusal if a job would assign numbers although another one has failed. An assignment is a
+// guess that no later run takes back, and the cause of the failure, such as deleted documents, is evidence against it.
+// The job must not load its other changes either, because a key can never fill a number that it has passed.
+func (r *run) checkMayAssign(j job, _ context.Context) error {
+	if j.result().Assigned > 0 && r.report.hasFailedJob() {
+		return refuse("no number is assigned and no key is loaded while another entry has an error, " +
+			"because its cause may apply here too. Resolve that error first")
+	}
+	return nil
+}
+
+// phase calls step for each of the jobs that has not failed. A phase without a verb is too short to show progress.
+func (r *run) phase(ctx context.Context, jobs []job, verb string, step func(job, context.Context) error) {
+	for _, j := range jobs {
 		result := j.result()
 		if verb != "" {
 			r.step = verb + result.label

@@ -79,8 +79,11 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 		}
 	}
 
-	for _, doubt := range c.passedGaps {
-		err = errors.Join(err, errors.New(doubt))
+	if !check {
+		err = errors.Join(err, c.endKey(true))
+	}
+	if c.passedGaps != nil {
+		err = errors.Join(err, errors.New(passedGapsWarning(c.passedGaps)))
 	}
 
 	return loads, c.Ahead, errors.Join(err, c.contradictions.first)

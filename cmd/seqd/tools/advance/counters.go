@@ -30,7 +30,9 @@ type comparison struct {
 	generated *generator // the old generator of a migration, or nil
 
 	doubts          []string       // warnings for the report
-	passedGaps      []string       // those of checkPassed, which must not displace the others
+	passedGaps      []record       // the numbers that checkPassed has found
+	rivalled        []record       // the first two stored numbers that have a rival, each with the rival's ID
+	anyKnown        bool           // whether seqd has the request of any document
 	contradictions  contradictions // The job fails if there are any.
 	matched         int64          // number of keys that seqd has too
 	exhausted       int64          // number of keys that have no value left after an old generator
@@ -119,6 +121,9 @@ func (c *comparison) endKey(isLast bool) error {
 	}
 
 	c.endNumber()
+	if c.suspended { // Otherwise the last numbers can belong to documents that are too new for the queries.
+		c.checkPassed(c.series.previous, c.initial)
+	}
 
 	if furthest := c.series.previous; c.gaps == KeepGaps && furthest.Numbered {
 		if err := c.keepGaps(furthest); err != nil {

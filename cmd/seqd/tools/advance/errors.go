@@ -9,8 +9,9 @@ import (
 	"seqd/cmd/seqd/tools/pgclient"
 )
 
-// refusal means that a job has read what it needs, and will not advance. It does not affect the other jobs. Its text
-// names a way out. Any other error can be a mistake that the whole file shares, and so stops the run.
+// refusal means that a job has read what it needs, and will not advance. The other jobs still advance, unless they
+// would assign numbers. Its text names a way out. Any other error can be a mistake that the whole file shares, and so
+// stops the run.
 type refusal struct {
 	status Status // Failed, Missing or Ahead
 	text   string

@@ -23,8 +23,9 @@ import (
 //	Inserts still use that sequence.                       Warn.                 generators.go
 //	New IDs appear that seqd has not returned.             Fail.                 job.verify
 //	A transaction is changing a table.                     Wait, and warn.       writers.go
-//	It is, and an assigned gap is unconfirmed.             Fail.                 keys.go
-//	A gap has been stored since it was found.              Fail.                 keys.go
+//	It is, and an assigned gap is unconfirmed.             Fail.                 confirm.go
+//	A gap has been stored since it was found.              Fail.                 confirm.go
+//	seqd has passed a number that no document has.         Warn.                 assignments.go
 //	Gaps are filled, and a table is in another database.   Warn.                 writers.go
 //	They are, and a query hides a materialized view.       Warn.                 writers.go
 //	A standby has not replayed what it has received.       Wait, and fail.       writers.go

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 )
 
@@ -54,6 +53,7 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	p := c.params
 
 	c.noteClaim(r, allocated, known)
+	c.anyKnown = c.anyKnown || known
 	previous := s.previous
 	s.previous = r
 
@@ -74,16 +74,12 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		s.remembers = true
 	}
 
-	couldFillGap := c.gaps == FillGaps && len(s.waiting) > 0
-	if couldFillGap && previous.Numbered && !isAhead(p, c.initial, r.Number) {
-		c.checkPassed(previous.Number, r.Number)
-	}
-
 	if !r.Numbered {
 		s.addWaiting(r.Request, allocated, known)
 		return nil
 	}
 
+	c.checkPassed(previous, sequence.State{LastValue: r.Number})
 	if err := c.noteEarlierGaps(r, previous); err != nil {
 		return err
 	}
@@ -184,48 +180,6 @@ func (c *comparison) keepGaps(furthest record) error {
 	return c.addCounter(counter)
 }
 
-// contradictions holds the requests in seqd that contradict stored documents. A recovered node can have logged a
-// request that its cluster never committed, and a reverted one can have repeated numbers that the application then
-// rejected.
-type contradictions struct {
-	first    error
-	requests []pgsql.Text // The key and the ID of up to maxContradictions requests, as rows.
-}
-
-// maxContradictions limits the length of the statement that deletes them.
-const maxContradictions = 1000
-
-// contradict lets the comparison continue, so that one statement can delete all such requests.
-func (c *comparison) contradict(key, request, format string, args ...any) {
-	x := &c.contradictions
-	if x.first == nil {
-		x.first = fmt.Errorf("key %s: %s", quoteKey(key), fmt.Sprintf(format, args...))
-	}
-
-	row := pgsql.Format("(%s, %s)", pgsql.Literal(key), pgsql.Literal(request))
-	if len(x.requests) < maxContradictions && !slices.Contains(x.requests, row) {
-		x.requests = append(x.requests, row)
-	}
-}
-
-// contradictByRival records that seqd has given the number of a document to another request.
-func (c *comparison) contradictByRival(r record, rival string) {
-	c.contradict(r.Key, rival,
-		"document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
-		quoteKey(r.Request), r.Number, quoteKey(rival))
-}
-
-// err returns nil if there is no contradiction.
-func (x *contradictions) err(table, sequence pgsql.Text) error {
-	if x.first == nil {
-		return nil
-	}
-
-	return refuse("%v. If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
-		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);",
-		x.first, table, sequence, pgsql.Join(x.requests, ", "))
-}
-
 // addWaiting records a document that has no stored number. The other arguments are those of addDocument.
 func (s *series) addWaiting(request string, allocated int64, known bool) {
 	if s.allocated == nil {
@@ -243,31 +197,36 @@ func (s *series) addWaiting(request string, allocated int64, known bool) {
 	}
 }
 
-// checkPassed warns about a gap between two stored numbers that seqd has already passed. It is too late to assign such
-// a number, because seqd may have returned it for a request that it has forgotten.
+// checkPassed notes the first number that seqd has passed although no document has it, between the previous document
+// and a position. It is too late to assign such a number, because seqd may have returned it. It is also the only sign
+// of a table that the file omits.
 //
 // A gap before the key's first remembered request is history, such as a document that was deleted before the move to
 // seqd.
-func (c *comparison) checkPassed(from, to int64) {
+func (c *comparison) checkPassed(previous record, to sequence.State) {
 	s := &c.series
 	p := c.params
-	if !s.remembers || !isAhead(p, after(s.earliest), to) || len(c.passedGaps) == maxDoubts {
+	if c.gaps != FillGaps || !s.remembers || len(c.passedGaps) == maxDoubts {
 		return
 	}
 
-	if isAhead(p, after(from), s.earliest) {
-		from = s.earliest
+	at := after(s.earliest)
+	if previous.Numbered && isAhead(p, at, previous.Number) {
+		at = after(previous.Number)
 	}
-	if !sequence.Apart(from, to, p.Increment) {
+	if !sequence.Apart(at.LastValue, to.LastValue, p.Increment) {
 		return
 	}
 
-	for gap := from + p.Increment; isAhead(p, after(gap), to); gap += p.Increment {
+	for p.ValuesLeft(at) > 0 {
+		at = sequence.Skip(p, at, 1)
+		gap := at.LastValue
+		if isAhead(p, to, gap) || isAhead(p, c.initial, gap) {
+			return
+		}
+
 		if s.allocated[gap] == "" {
-			doubt := c.errorf("no document has the number %d, and seqd has passed it, so it stays unused. "+
-				"If sequence_requests lacks it too, and you are sure that it was never issued, you can insert it there for a waiting document",
-				gap)
-			c.passedGaps = append(c.passedGaps, doubt.Error())
+			c.passedGaps = append(c.passedGaps, record{Key: c.key, Number: gap})
 			return
 		}
 	}
@@ -342,12 +301,12 @@ func (c *comparison) checkFillable(gaps uint64, stored int64) error {
 			absent)
 
 	case tooFewWaiting && c.series.overflow:
-		return c.errorf("more than %d numbers are not stored. Look for another table or database. To leave all gaps, pass --gaps keep",
+		return c.errorf("more than %d numbers are not stored. Look for another table or database. To leave all remaining gaps, pass --gaps keep",
 			maxWaiting)
 
 	case tooFewWaiting:
 		return c.errorf(`documents are missing: %s, and too few are waiting for one. Look for another table or database. `+
-			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all gaps`,
+			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all remaining gaps`,
 			absent)
 	}
 

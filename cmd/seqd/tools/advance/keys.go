@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 
 	"github.com/dustin/go-humanize"
 
@@ -26,6 +24,7 @@ type keysJob struct {
 	pools    changes        // for passPool
 	before   sequence.State // the position of the ordinary counter
 	filled   changes        // the gaps that this run fills and, during a suspension, those that are already filled
+	origin   origin         // of the gaps in filled
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -131,10 +130,9 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 	j.reportDoubts(c)
 
 	if !j.filled.isEmpty() {
-		if writer != "" {
-			return mayBeStoring(writer)
+		if err := j.checkFilled(ctx, writer); err != nil {
+			return err
 		}
-		e.warnAboutHiddenNumbers(ctx)
 	}
 
 	if err := j.checkLoad(ctx, c); err != nil {
@@ -162,7 +160,10 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 	}
 
 	records, err := j.addRecords(ctx, k, c)
-	if err == nil || isRefusal(err) { // Contradictions can cause other refusals.
+	switch {
+	case c.hasPlaceholders():
+		err = cmp.Or(err, c.checkPlaceholders()) // After an error, a document that was not read may still match.
+	case err == nil || isRefusal(err): // Contradictions can cause other refusals.
 		err = cmp.Or(c.contradictions.err(d.keyTable(pginspect.RequestsTable), d.regclass()), err)
 	}
 
@@ -205,7 +206,8 @@ func (j *keysJob) addRecords(ctx context.Context, k keyedQueries, c *comparison)
 // key can be too new for them while it serves.
 func (j *keysJob) reportDoubts(c *comparison) {
 	d := j.sequence
-	for _, doubt := range slices.Concat(c.doubts, c.passedGaps) {
+	j.passedGaps = c.passedGaps
+	for _, doubt := range c.doubts {
 		j.evidence.warn("%s", doubt)
 	}
 
@@ -297,64 +299,13 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 }
 
 func (j *keysJob) advance(ctx context.Context) error {
-	if j.Assigned > 0 {
-		if err := j.confirmGaps(ctx); err != nil {
-			return err
-		}
-	}
-
-	return j.load(ctx, &j.changes)
-}
-
-// confirmGaps returns a refusal unless the gaps in j.filled are still unused. A transaction can have started
-// since the job has waited for the writers, or can start during this read. If it also commits during the read, only
-// another call notices it, so the job calls confirmGaps both before and after it loads the gaps.
-func (j *keysJob) confirmGaps(ctx context.Context) error {
-	if writer := j.evidence.awaitWriters(ctx); writer != "" {
-		return mayBeStoring(writer)
-	}
-	if err := j.checkGaps(ctx); err != nil {
+	j.mayHaveAssigned = j.Assigned > 0
+	if err := j.load(ctx, &j.changes); err != nil {
 		return err
 	}
 
-	clear(j.evidence.footprints) // A table can have gained a partition.
-	if writer := j.evidence.awaitWriters(ctx); writer != "" {
-		return mayBeStoring(writer)
-	}
-
+	j.hasAssigned = j.mayHaveAssigned
 	return nil
-}
-
-// checkGaps returns a refusal if a gap in j.filled is stored in another document than the one that receives it.
-func (j *keysJob) checkGaps(ctx context.Context) error {
-	k := j.queries()
-	k.documents = true
-
-	gaps := reader{changes: &j.filled} // They are in the same order as the documents.
-	return j.run.eachBatch(ctx, k, func(batch []record) error {
-		for _, r := range batch {
-			place := record{Key: r.Key, Number: r.Number, Numbered: r.Numbered}
-			gap, err := gaps.skipWhile(func(gap record) bool { return k.compare(gap, place) < 0 })
-			if err != nil {
-				return err
-			}
-
-			isFilled := gap != nil && r.Numbered && gap.Key == r.Key && gap.Number == r.Number
-			if isFilled && gap.Request != r.Request {
-				return j.run.stillWritten(fmt.Sprintf("key %s: document %s has just stored the number %d",
-					quoteKey(r.Key), quoteKey(r.Request), r.Number))
-			}
-		}
-
-		j.run.progress(": gaps")
-		return nil
-	})
-}
-
-// mayBeStoring returns the refusal to continue while an open transaction may be storing an assigned number.
-func mayBeStoring(writer string) error {
-	return refuse("%s may be storing a number that seqd assigns to another document. Run the command again when it has ended",
-		writer)
 }
 
 func (j *keysJob) passPool(ctx context.Context) error { return j.load(ctx, &j.pools) }

@@ -11,8 +11,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/cmd/seqd/tools/promtext"
 )
@@ -30,6 +28,8 @@ type Report struct {
 	check, resume bool
 	read          bool // whether the run has read all stored IDs
 	changing      bool // whether the run has started to change seqd
+	// closing holds the elements of Warnings that are printed last, because they concern the run's assignments.
+	closing []string
 }
 
 // Status is the outcome of a job.
@@ -57,6 +57,10 @@ type Result struct {
 	label    string      // the name as the file would spell it
 	sequence *definition // nil for counters in rows, and before validation
 	skip     pgsql.Text  // the statement that moves an estimated position further; "" if the position is known
+
+	passedGaps      []record // some of the numbers that seqd has passed although no document has them
+	mayHaveAssigned bool     // whether the job has started to load its assignments
+	hasAssigned     bool     // whether it has loaded all of them
 }
 
 // Findings holds the part of a Result that comes from comparing the stored IDs.
@@ -102,7 +106,7 @@ func (r *Result) result() *Result { return r }
 func (r *Result) failed() bool { return r.Error != "" }
 
 func (r *Result) fail(err error) {
-	if r.Status != Advanced { // Otherwise the assignments have taken place.
+	if !r.mayHaveAssigned {
 		r.Assigned = 0
 		r.Assignments = nil
 	}
@@ -117,6 +121,8 @@ func (r *Result) fail(err error) {
 
 // isBehind reports whether seqd could repeat a stored ID.
 func (r *Result) isBehind() bool { return r.Status == Ahead || r.Status == Missing }
+
+func (r *Report) hasFailedJob() bool { return slices.ContainsFunc(r.Results, (*Result).failed) }
 
 // warn adds a warning, unless the report has it already.
 func (r *Report) warn(format string, args ...any) {
@@ -144,7 +150,8 @@ func (r *Report) Complete() bool {
 	return r.Error == "" && !slices.ContainsFunc(r.Results, isIncomplete)
 }
 
-// Print writes a table of the results, the failures, and a conclusion. Only the warning about estimates follows that.
+// Print writes a table of the results, the failures, and a conclusion. Only the warning about estimates, and then the
+// closing ones, follow that.
 func (r *Report) Print(out io.Writer) error {
 	var b strings.Builder
 	for line := range strings.Lines(r.table()) {
@@ -158,6 +165,10 @@ func (r *Report) Print(out io.Writer) error {
 
 	if estimated := r.estimated(); estimated != nil {
 		b.WriteString("warning: " + estimateWarning(estimated) + "\n")
+	}
+
+	for _, warning := range r.closing {
+		b.WriteString("warning: " + warning + "\n")
 	}
 
 	_, err := io.WriteString(out, b.String())
@@ -200,7 +211,9 @@ func (r *Report) notes() (lines []string) {
 	}
 
 	for _, warning := range r.Warnings {
-		lines = append(lines, "warning: "+warning)
+		if !slices.Contains(r.closing, warning) {
+			lines = append(lines, "warning: "+warning)
+		}
 	}
 
 	for _, failure := range failures {
@@ -210,29 +223,6 @@ func (r *Report) notes() (lines []string) {
 
 	if r.Error != "" {
 		lines = append(lines, "error: "+r.Error)
-	}
-
-	return lines
-}
-
-// assignments lists the gapless numbers that a job has assigned, or that it would assign.
-func (r *Report) assignments(result *Result) (lines []string) {
-	verb := "is"
-	switch {
-	case r.DryRun && r.read:
-		verb = "would be"
-	case !r.changing || (result.Status == Ahead && !result.failed()):
-		return nil
-	}
-
-	for _, a := range result.Assignments {
-		lines = append(lines, fmt.Sprintf("%s: key %s: number %d %s assigned to document %s",
-			result.label, quoteKey(a.Key), a.Number, verb, quoteKey(a.Request)))
-	}
-
-	if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
-		lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows",
-			result.label, humanize.Comma(more)))
 	}
 
 	return lines

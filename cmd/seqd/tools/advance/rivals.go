@@ -117,14 +117,22 @@ JOIN %s ON sequence = %s AND key = k AND value BETWEEN lowest AND highest`,
 	var value int64
 	noteRival := func() {
 		if numbers.contains(c.params, key, value) {
-			c.contradict(key, request,
-				"a document has the number %d, but seqd has assigned that number to another request, %s. "+
-					"Check that the queries return each request ID exactly as the application passes it",
-				value, quoteKey(request))
+			c.addRival(record{Key: key, Request: request, Number: value})
 		}
 	}
 
 	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
 		return tx.Each(ctx, sql, []any{&key, &value, &request}, noteRival, keys, lowest, highest)
 	})
+}
+
+// addRival records a request that holds an unclaimed number.
+func (c *comparison) addRival(rival record) {
+	c.contradict(rival.Key, rival.Request, "a document has the number %d, but seqd has assigned that number to another request, %s",
+		rival.Number, quoteKey(rival.Request))
+
+	isSameNumber := func(r record) bool { return r.Key == rival.Key && r.Number == rival.Number }
+	if len(c.rivalled) < 2 && !slices.ContainsFunc(c.rivalled, isSameNumber) {
+		c.rivalled = append(c.rivalled, rival)
+	}
 }

@@ -1,7 +1,9 @@
 package advance
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -60,4 +62,54 @@ func TestUnclaimedNumbersAreBounded(t *testing.T) {
 			t.Errorf("with a stride of %d, the requests are read %d times before the end, want %d", stride, reads, want)
 		}
 	}
+}
+
+// TestPlaceholders has the documents "1" to "3", which seqd knows by other request IDs. The cases that print a DELETE
+// statement resemble that, but do not prove it.
+func TestPlaceholders(t *testing.T) {
+	const stored = "SELECT n::text, n FROM generate_series(1, 3) n"
+	for name, c := range map[string]struct {
+		requests, documents string
+		arePlaceholders     bool
+	}{
+		"all differ":         {"('k', 'x1', 1), ('k', 'x2', 2), ('k', 'x3', 3)", stored, true},
+		"seqd is behind":     {"('k', 'x1', 1), ('k', 'x2', 2)", stored, true},
+		"only one differs":   {"('k', 'x2', 2)", stored, false},
+		"only one is stored": {"('k', 'x3', 3), ('k', 'x4', 4)", stored, false},
+		"first matches":      {"('k', '1', 1), ('k', 'x2', 2), ('k', 'x3', 3)", stored, false},
+		"waiting matches":    {"('k', 'x1', 1), ('k', 'x2', 2), ('k', 'w', 4)", stored + " UNION VALUES ('w', NULL::int)", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); "+
+				"INSERT INTO sequence_requests SELECT 's'::regclass, * FROM (VALUES "+c.requests+") v")
+			l.seqd.Hold()
+
+			for _, gaps := range []Gaps{"", FillGaps, KeepGaps} {
+				report := l.run(Options{Resume: true, Gaps: gaps}, documents("s", c.documents),
+					"return each request ID exactly as the application passes it")
+
+				text := fmt.Sprint(report.Warnings, report.Results[0].Error)
+				if strings.Contains(text, "DELETE") == c.arePlaceholders {
+					t.Errorf("with --gaps %q, got %s", gaps, text)
+				}
+				if report.HoldEnded != (c.arePlaceholders && gaps == KeepGaps) {
+					t.Errorf("with --gaps %q, HoldEnded is %v: %s", gaps, report.HoldEnded, text)
+				}
+			}
+
+			if c.arePlaceholders {
+				l.want("SELECT nextval('s', 'k', 'x1'), nextval('s', 'k', 'new')", "[[1 4]]")
+			}
+		})
+	}
+}
+
+// The evidence for placeholders is that of the whole sequence, although each key alone has only one rival.
+func TestPlaceholdersAcrossKeys(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); "+
+		"INSERT INTO sequence_requests VALUES ('s', 'a', 'x', 1), ('s', 'b', 'x', 1), ('s', 'c', 'real', 1)")
+
+	const entry = `  s: {keys: gapless, queries-without-key: none, queries: {a: "VALUES ('a', '1', 1), ('b', '1', 1)%s"}}`
+	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ""), "warning: s: seqd has requests", "seqd is past all stored IDs.")
+	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ", ('c', 'real', 1)"), "IN (VALUES ('a', 'x'), ('b', 'x'));")
 }

@@ -21,7 +21,8 @@ import (
 type fixture struct {
 	*testing.T
 	seqd      *sessiontest.Server
-	ids, shop string // connection strings
+	ids, shop string          // connection strings
+	ctx       context.Context // of the runs
 }
 
 func newFixture(t *testing.T, sequences string) *fixture {
@@ -34,7 +35,7 @@ func newFixture(t *testing.T, sequences string) *fixture {
 		return s, dsnOf(s.Addr())
 	}
 
-	l := &fixture{T: t}
+	l := &fixture{T: t, ctx: t.Context()}
 	l.seqd, l.ids = start()
 	_, l.shop = start()
 	l.sql(l.ids, "CREATE EXTENSION seqd_keys; "+sequences)
@@ -76,7 +77,7 @@ func (l *fixture) run(o Options, entries string, parts ...string) *Report {
 		o.Waits.Timeout = time.Minute
 	}
 
-	report := Run(l.Context(), f, o)
+	report := Run(l.ctx, f, o)
 	var out strings.Builder
 	must.OK(l, report.Print(&out))
 
@@ -204,7 +205,7 @@ func TestGapIsStoredAfterTheRead(t *testing.T) {
 	l.sql(l.shop, "CREATE TABLE t (r text, n int); INSERT INTO t VALUES ('a', 1), ('c', 3), ('w', NULL)")
 
 	store := func(_, _ int, step string) {
-		if step == "advancing s" {
+		if step == "confirming s" {
 			l.sql(l.shop, "INSERT INTO t VALUES ('b', 2)")
 		}
 	}
@@ -216,7 +217,7 @@ func TestGapIsStoredAfterTheRead(t *testing.T) {
 
 // The gaps fill more than one batch of the spool. Each key has two, and a descending series.
 func TestGapIsStoredAmongMany(t *testing.T) {
-	for step, want := range map[string]string{"advancing s": "[[0]]", "verifying s": "[[1]]"} {
+	for step, want := range map[string]string{"confirming s": "[[0]]", "verifying s": "[[1]]"} {
 		t.Run(step, func(t *testing.T) {
 			l := newFixture(t, "CREATE SEQUENCE s INCREMENT -5 WITH (retain = 'forever')")
 			l.sql(l.shop, "CREATE TABLE t (k text, r text, n int); INSERT INTO t VALUES ('999', 'v', -6)")

@@ -88,8 +88,8 @@ func (e *evidence) eachPostgres(ctx context.Context, visit func(database string,
 }
 
 // awaitWriters waits for the transactions that are changing the job's tables. It warns about one that stays open, and
-// returns its description, or "". Later transactions do not count, so a busy table causes no delay.
-func (e *evidence) awaitWriters(ctx context.Context) (open string) {
+// returns it, or nil. Later transactions do not count, so a busy table causes no delay.
+func (e *evidence) awaitWriters(ctx context.Context) (open *openWriter) {
 	e.eachPostgres(ctx, func(database string, s *source) {
 		left, err := s.writers(ctx)
 		if len(left) > 0 { // Otherwise the footprint is not needed.
@@ -102,7 +102,7 @@ func (e *evidence) awaitWriters(ctx context.Context) (open string) {
 		}
 
 		if len(left) > 0 {
-			open = fmt.Sprintf("%s in database %s", left[0], pgsql.Printable(database))
+			open = &openWriter{left[0], database}
 			e.warn("%s is still open, and the queries cannot see its IDs. If they came from an old cluster or another generator, seqd can return them again. "+
 				"In that case, run the command again when it has ended, before the applications start", open)
 		}
@@ -129,17 +129,32 @@ func (e *evidence) warnAboutHiddenNumbers(ctx context.Context) {
 
 // writer is a transaction that has changed a table.
 type writer struct {
-	id    string // its virtual transaction ID
+	id    string // its virtual transaction ID, which PREPARE TRANSACTION keeps
 	pid   int64  // 0 for a prepared transaction
 	oid   uint32 // of the table
 	table string
 }
 
-func (w writer) String() string {
+// openWriter is a writer that has outlasted the wait for it.
+type openWriter struct {
+	writer
+	database string // as the file names it
+}
+
+func (w *openWriter) String() string {
+	place := pgsql.Printable(w.table + " in database " + w.database)
 	if w.pid == 0 {
-		return "a prepared transaction on " + pgsql.Printable(w.table)
+		return "a prepared transaction on " + place
 	}
-	return fmt.Sprintf("the transaction of process %d on %s", w.pid, pgsql.Printable(w.table))
+	return fmt.Sprintf("the transaction of process %d on %s", w.pid, place)
+}
+
+// howToEnd returns a sentence, without its period, that says how to end the transaction.
+func (w *openWriter) howToEnd() string {
+	if w.pid == 0 {
+		return "Find it in pg_prepared_xacts, and end it with COMMIT PREPARED or ROLLBACK PREPARED, as its coordinator would"
+	}
+	return fmt.Sprintf("Stop its application, or roll it back with SELECT pg_terminate_backend(%d)", w.pid)
 }
 
 // awaitWriters waits up to limit for the transactions that are changing a footprint. It returns those that it has not
@@ -151,6 +166,11 @@ func (s *source) awaitWriters(ctx context.Context, f *footprint, limit time.Dura
 	}
 
 	left = slices.DeleteFunc(left, func(w writer) bool { return !f.includes(w) })
+	awaited := map[string]bool{}
+	for _, w := range left {
+		awaited[w.id] = true
+	}
+
 	deadline := time.Now().Add(limit)
 	isNew := func(w writer) bool { return !s.openWriters[w.id] }
 
@@ -164,7 +184,7 @@ func (s *source) awaitWriters(ctx context.Context, f *footprint, limit time.Dura
 			return left, err
 		}
 
-		left = slices.DeleteFunc(left, func(w writer) bool { return !slices.Contains(now, w) })
+		left = slices.DeleteFunc(now, func(w writer) bool { return !awaited[w.id] || !f.includes(w) })
 	}
 
 	for _, w := range left {

@@ -1,0 +1,86 @@
+package advance
+
+import (
+	"regexp"
+	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/tooltest"
+)
+
+const cannotTell = "a number that seqd holds for a waiting document"
+
+var suggestedTermination = regexp.MustCompile(`SELECT pg_terminate_backend\(\d+\)`)
+
+// restoreWithOpenUpdate restores a backup in which the document "b" has the number 2. Its UPDATE is still open in the
+// returned session. The table also has the given documents. The restored server runs the binary, unless that is "".
+func restoreWithOpenUpdate(t *testing.T, binary, documents string) (shop *company, file string, writer *sqltest.Conn) {
+	shop = newShop(t, withKeys+"CREATE SEQUENCE s WITH (retain = 'forever')")
+	shop.ids.Exec("SELECT nextvals('s', '{x,x,x}', '{a,b,c}')")
+	shop.run("seqd backup backup --node " + shop.node)
+	shop.binary = binary
+	shop.restore("")
+
+	shop.eu.Exec(storeTable + "INSERT INTO t VALUES (1, 'x', 'a'), (NULL, 'x', 'b'), (3, 'x', 'c')" + documents)
+	writer = sqltest.Connect(t, shop.eu.DSN())
+	writer.Exec("BEGIN; UPDATE t SET id = 2 WHERE r = 'b'")
+
+	return shop, advanceFile(shop.ids, shop.eu, shop.eu, entryIn("gapless", "SELECT k, r, id FROM t")), writer
+}
+
+// The run loads a later document, so the keys are no longer stale when it verifies them.
+func TestOpenUpdateOfARestoredRequest(t *testing.T) {
+	t.Parallel()
+
+	shop, file, writer := restoreWithOpenUpdate(t, "", ", (4, 'x', 'd')")
+	out := tooltest.Seqd(t, 0, "advance", file, "--resume")
+	wantWarning(t, out, "is still open")
+	tooltest.WantLine(t, out, "The hold has ended")
+
+	writer.Exec("COMMIT")
+	if got := shop.ids.Rows("SELECT nextvals('s', '{x,x}', '{b,new}')").First(); got != "{2,5}" {
+		t.Errorf("the documents receive %s", got)
+	}
+}
+
+// TestOpenUpdateWithoutProof follows the refusals of the runs that cannot prove that the open transaction is harmless.
+func TestOpenUpdateWithoutProof(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		documents string
+		prepare   func(*company)
+		want      string
+	}{
+		"the run assigns": {", (NULL, 'x', 'w'), (5, 'x', 'e')", func(*company) {}, "a number that this run assigns"},
+		"keys were loaded": {"", func(c *company) { c.ids.Exec("INSERT INTO sequence_keys VALUES ('s', 'x', 3)") },
+			cannotTell},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			shop, file, _ := restoreWithOpenUpdate(t, "", c.documents)
+			c.prepare(shop)
+
+			out := tooltest.Seqd(t, 2, "advance", file, "--resume")
+			tooltest.WantLine(t, out, "error: s: ", "may be storing "+c.want)
+
+			shop.eu.Exec(suggestedTermination.FindString(out))
+			tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "The hold has ended")
+		})
+	}
+}
+
+// Release 0.9.0 cannot say whether its keys are stale.
+func TestOpenUpdateWithAnOlderServer(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRelease)
+	t.Parallel()
+
+	_, file, writer := restoreWithOpenUpdate(t, seqdserver.ReleaseForTest(t, "aa11c7aa"), "")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--resume"), "error: s: ", cannotTell)
+
+	writer.Exec("ROLLBACK")
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "The hold has ended")
+}

@@ -1,0 +1,116 @@
+package advance
+
+import (
+	"context"
+	"fmt"
+)
+
+// A gap looks unused if another document's transaction has stored its number, but has not committed. A job therefore
+// confirms the gaps in keysJob.filled: no other document has their numbers, and no transaction is changing the tables.
+//
+// This cannot find a process that holds a number, and has yet to send it to the database. Only the application's unique
+// index stops that one.
+
+// origin says who has given the gaps in keysJob.filled to their documents.
+type origin int
+
+const (
+	unknownOrigin origin = iota // The server is too old to say.
+	thisRun                     // This run assigns some of them.
+	earlierLoad                 // Keys were loaded earlier, perhaps by a run that assigned them.
+	restoredData                // The old cluster allocated them, so it has given them to no other document.
+)
+
+// findOrigin returns the origin of the gaps. Call it after the comparison and before the load. Every load ends the
+// staleness of the keys, so stale keys prove that the comparison has seen only restored requests.
+func (j *keysJob) findOrigin(ctx context.Context) (origin, error) {
+	if j.Assigned > 0 {
+		return thisRun, nil
+	}
+
+	stale, known, err := j.sequence.hasStaleKeys(ctx)
+	switch {
+	case !known:
+		return unknownOrigin, err
+	case stale:
+		return restoredData, nil
+	}
+
+	return earlierLoad, nil
+}
+
+// checkFilled follows the comparison that has found the gaps. The writer was open before that read, or is nil.
+func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err error) {
+	if j.origin, err = j.findOrigin(ctx); err != nil {
+		return err
+	}
+	if err := j.checkWriter(writer); err != nil {
+		return err
+	}
+
+	if j.run.Gaps == KeepGaps && j.origin == earlierLoad && j.sequence.suspension.isFromRestore() {
+		j.evidence.warn("seqd holds the numbers of some gaps for waiting documents, and --gaps keep does not take them back. " +
+			`If an earlier run has assigned them, see "Wrong assignments" in docs/advance.md before the applications start`)
+	}
+
+	j.evidence.warnAboutHiddenNumbers(ctx)
+	return nil
+}
+
+// confirmGaps returns a refusal unless the gaps in j.filled are still unused. A transaction can have started
+// since the job has waited for the writers, or can start during this read. If it also commits during the read, only
+// another call notices it, so a run calls confirmGaps both before and after it loads the gaps.
+func (j *keysJob) confirmGaps(ctx context.Context) error {
+	if err := j.checkWriter(j.evidence.awaitWriters(ctx)); err != nil {
+		return err
+	}
+	if err := j.checkGaps(ctx); err != nil {
+		return err
+	}
+
+	clear(j.evidence.footprints) // A table can have gained a partition.
+	return j.checkWriter(j.evidence.awaitWriters(ctx))
+}
+
+// checkWriter returns a refusal if an open transaction may be storing a number that a run has given to another
+// document. The writer can be nil. Otherwise awaitWriters has already warned about it.
+func (j *keysJob) checkWriter(w *openWriter) error {
+	if w == nil || j.origin == restoredData {
+		return nil
+	}
+
+	number := "a number that this run assigns to another document"
+	if j.origin != thisRun {
+		number = "a number that seqd holds for a waiting document. This command cannot tell whether the number has always " +
+			"been that document's, or an earlier run has assigned it"
+	}
+
+	return refuse("%s may be storing %s. The transaction must end first. %s. Then run the command again",
+		w, number, w.howToEnd())
+}
+
+// checkGaps returns a refusal if a gap in j.filled is stored in another document than the one that receives it.
+func (j *keysJob) checkGaps(ctx context.Context) error {
+	k := j.queries()
+	k.documents = true
+
+	gaps := reader{changes: &j.filled} // They are in the same order as the documents.
+	return j.run.eachBatch(ctx, k, func(batch []record) error {
+		for _, r := range batch {
+			place := record{Key: r.Key, Number: r.Number, Numbered: r.Numbered}
+			gap, err := gaps.skipWhile(func(gap record) bool { return k.compare(gap, place) < 0 })
+			if err != nil {
+				return err
+			}
+
+			isFilled := gap != nil && r.Numbered && gap.Key == r.Key && gap.Number == r.Number
+			if isFilled && gap.Request != r.Request {
+				return j.run.stillWritten(fmt.Sprintf("key %s: document %s has just stored the number %d",
+					quoteKey(r.Key), quoteKey(r.Request), r.Number))
+			}
+		}
+
+		j.run.progress(": gaps")
+		return nil
+	})
+}
