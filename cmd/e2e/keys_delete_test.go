@@ -19,14 +19,14 @@ import (
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
-// requestDeletion holds the three steps with which the manual deletes the request IDs of the year 2026.
+// requestDeletion holds the three statements with which the manual deletes the request IDs of the year 2026.
 type requestDeletion struct{ begin, check, commit string }
 
 func readRequestDeletion(tb testing.TB) requestDeletion {
 	section := manual.Section(tb, "docs/keys.md", "Deleting old request IDs")
 	steps := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(section, -1)
 	if len(steps) != 3 {
-		tb.Fatalf("the procedure has %d steps, want 3", len(steps))
+		tb.Fatalf("the procedure has %d statements, want 3", len(steps))
 	}
 
 	return requestDeletion{begin: steps[0][1], check: steps[1][1], commit: steps[2][1]}
@@ -173,6 +173,44 @@ func TestDeleteOldRequestsBesideCalls(t *testing.T) {
 
 	operator.deleteOldRequests()
 	app.expect("SELECT nextval('invoices', 't0/2026', 'last')", "[[70002]]")
+}
+
+// TestDeleteOldRequestsBesideAFrozenNode leaves a call in the socket of a frozen follower. Its client has repeated it
+// on the leader, so only seqd health shows that the procedure must wait.
+func TestDeleteOldRequestsBesideAFrozenNode(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
+	t.Parallel()
+
+	if !strings.Contains(manual.Section(t, "docs/keys.md", "Deleting old request IDs"), "`seqd health`") {
+		t.Fatal("the procedure does not wait for seqd health")
+	}
+
+	cluster := startVotersWith(t, seqdserver.ClusterOptions{})
+	leader, err := cluster.Leader()
+	must.OK(t, err)
+	frozen := (leader + 1) % 3
+	isHealthy := func() bool {
+		return seqdserver.Cmd(t.Context(), "health", "--node", cluster.Peer(leader)).Run() == nil
+	}
+
+	const call = "SELECT nextval('invoices', 't0/2026', 'slow')"
+	operator := connectKeys(t, cluster.Nodes[leader])
+	operator.run(invoicesSchema)
+	abandoned := connectKeys(t, cluster.Nodes[frozen])
+	must.OK(t, cluster.Pause(frozen))
+	sqltest.Eventually(t, "seqd health reports the frozen node", func() bool { return !isHealthy() })
+
+	answer := abandoned.PgConn().Exec(t.Context(), call)
+	operator.expect(call, "[[1]]")
+
+	steps := readRequestDeletion(t)
+	operator.run(steps.begin)
+	must.OK(t, cluster.Resume(frozen))
+	_, _ = answer.ReadAll() // The call may fail. On busy cores, it could also be slower than seqd health.
+	sqltest.Eventually(t, "the cluster is healthy", isHealthy)
+
+	operator.run(steps.commit)
+	operator.expect("SELECT nextval('invoices', 't0/2026', 'next')", "[[2]]")
 }
 
 // TestDeleteOldRequestsInterrupted has so many keys that the commit needs several Raft log entries.

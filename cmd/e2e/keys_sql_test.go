@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 // postgresWithKeys reserves the shared PostgreSQL, on which the extension seqd_keys can be created.
@@ -207,6 +208,35 @@ func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
 		"SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents")
 	if numbers != "012345012345" {
 		t.Errorf("the document numbers, as offsets from START, are %s, want 012345012345", numbers)
+	}
+}
+
+// TestIssuedNumbers follows the remedy for a table that is partitioned by date, under "Gapless numbers" in docs/keys.md.
+func TestIssuedNumbers(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, `
+CREATE TABLE documents (id text, number_key text, number bigint, month int, UNIQUE (number_key, number, month))
+PARTITION BY LIST (month);
+CREATE TABLE january PARTITION OF documents FOR VALUES IN (1); CREATE TABLE later PARTITION OF documents DEFAULT;
+INSERT INTO documents VALUES ('old', 'k', 1, 1), ('a', 'k', NULL, 1), ('b', 'k', NULL, 2)`)
+
+	code := manual.Code(t, "docs/keys.md", "The unique index")
+	shop.Exec(code[0])
+	store := code[1]
+
+	for range 2 { // A retry changes nothing.
+		shop.Exec(store, 2, "a")
+	}
+	for _, taken := range []int{1, 2} {
+		if err := shop.TryExec(store, taken, "b"); sqltest.Code(err) != "23505" {
+			t.Errorf("storing the number %d again: %v", taken, err)
+		}
+	}
+
+	shop.Exec(store, 3, "b")
+	if got := shop.Rows("SELECT string_agg(id || number, ' ' ORDER BY number) FROM documents").First(); got != "old1 a2 b3" {
+		t.Errorf("the documents are %s", got)
 	}
 }
 

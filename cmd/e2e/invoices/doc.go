@@ -5,4 +5,6 @@
 // changes only their time limit and their addresses, which lead to proxies. The proxies see which step of docs/keys.md
 // a worker has reached, kill the worker or the leader there, and drop responses. At the end, the invoices of each key
 // must be numbered exactly 1 to n.
+//
+// A second test holds the programs back during a restore, and repairs the numbering as the runbook says.
 package invoices

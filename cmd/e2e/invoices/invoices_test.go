@@ -79,15 +79,19 @@ func TestInvoices(t *testing.T) {
 	})
 }
 
-// startSite starts the servers, and prepares them with examples/sql/invoices.sql.
+// setUp runs examples/sql/invoices.sql.
+func setUp(t *testing.T, postgres *pgserver.Server, seqdDSN string) {
+	script := seqdserver.Sources(t, manual.Path(t, "examples/sql/invoices.sql"))
+	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+postgres.DSN("postgres"), "-f", "-", seqdDSN)
+	must.OK(t, err)
+}
+
+// startSite starts the servers, and prepares them for the programs.
 func startSite(t *testing.T) *site {
 	s := &site{random: seeded.New(t), printed: map[string][]string{}, faults: map[string]int{}}
 	s.postgres = pgserver.ForTest(t, pgserver.Options{})
 	s.cluster = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
-	script := seqdserver.Sources(t, manual.Path(t, "examples/sql/invoices.sql"))
-	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+s.postgres.DSN("postgres"),
-		"-f", "-", s.cluster.DSN(0))
-	must.OK(t, err)
+	setUp(t, s.postgres, s.cluster.DSN(0))
 	must.OK(t, s.cluster.AwaitApplied())
 
 	// The programs must commit durably, even if that is not the default.
