@@ -3,7 +3,6 @@ package advance
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize"
 
@@ -60,8 +59,10 @@ func (r *Report) warnAboutAssignments() {
 	}
 
 	for _, result := range r.Results {
-		if result.passedGaps != nil {
-			r.warnAbout(result.label, "%s. %s", passedGapsWarning(result.passedGaps), r.passedGapsAdvice(assigning != nil))
+		if result.passedGaps.count > 0 {
+			r.warnAbout(result.label, "%s. The file may omit a table or a database, whose numbers seqd can return again. "+
+				"%s search your other tables for such a number. If a table has it, add that table to the file, and run the command again. "+
+				`Otherwise see "Accounting for a number" in docs/keys.md`, &result.passedGaps, r.whenToSearch(assigning != nil))
 		}
 	}
 
@@ -70,32 +71,14 @@ func (r *Report) warnAboutAssignments() {
 	}
 }
 
-// passedGapsWarning describes the numbers of Result.passedGaps, and names their likely cause.
-func passedGapsWarning(gaps []record) string {
-	var numbers []string
-	for _, gap := range gaps {
-		numbers = append(numbers, fmt.Sprintf("the number %d of key %s", gap.Number, quoteKey(gap.Key)))
-	}
-
-	return "no document has " + strings.Join(numbers, ", or ") + ", which seqd has passed. " +
-		"The file may omit a table or a database, whose later numbers seqd would then return again"
-}
-
-// passedGapsAdvice says what to do about that warning. The argument is set if the run assigns any number.
-func (r *Report) passedGapsAdvice(assigns bool) string {
-	const (
-		find    = "look up the number's request ID in sequence_requests, and find its document. "
-		correct = "If the file omits it, correct the file, and run the command again. If it was deleted, the number stays unused"
-	)
-
+// whenToSearch starts the advice about passed gaps. The argument is set if the run assigns any number.
+func (r *Report) whenToSearch(assigns bool) string {
 	switch {
 	case !assigns:
-		return "To check, " + find + correct
+		return "To check,"
 	case r.DryRun:
-		return "That table may also have the numbers that a run would assign. Before the run, " + find + correct
-	case !r.Complete():
-		return "That table may also have the numbers that this run may have assigned. Before the applications start, " + find + correct
+		return "A run could assign them to other documents. Before the run,"
 	}
 
-	return "That table may also have the numbers that this run has assigned. Before the applications start, " + find + correct
+	return "This run may have assigned them to other documents. Before the applications start,"
 }

@@ -172,6 +172,8 @@ func TestNumberWithoutADocument(t *testing.T) {
 		"last of all":            {"('a', 1), ('b', 2), ('w', NULL)", "3", false},
 		"no document waits":      {"('a', 1), ('c', 3)", "2", false},
 		"only a waiting one":     {"('a', NULL::int)", "2", false},
+		"before the oldest":      {"('c', 3), ('e', 5), ('w', NULL)", "1", true},
+		"all of the backup":      {"('e', 5), ('w', NULL)", "1", true},
 
 		"complete":            {"('a', 1), ('b', 2), ('c', 3), ('e', 5), ('w', NULL)", "", true},
 		"its document waits":  {"('a', 1), ('b', NULL), ('c', NULL), ('d', 4)", "", false},
@@ -202,6 +204,30 @@ func TestNumberWithoutADocument(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A key from before a move to seqd has no requests for its oldest numbers, so they show no omitted table.
+func TestMovedNumbersNeedNoDocument(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'c', 3)")
+	l.seqd.Hold()
+
+	report := l.run(Options{}, documents("s", "VALUES ('b', 2), ('c', 3), ('e', 5), ('w', NULL)"), "number 4 is assigned")
+	if strings.Contains(fmt.Sprint(report.Warnings), "s: ") {
+		t.Errorf("false alarm: %q", report.Warnings)
+	}
+}
+
+// Last year's key lacks seven deleted documents. This year's lacks the number 2, which is in an omitted table.
+func TestOldGapsHideNoOmittedTable(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests "+
+		"SELECT 's'::regclass, '2025', n, n FROM generate_series(1, 15) n; "+
+		"INSERT INTO sequence_requests VALUES ('s', '2026', 'a', 1), ('s', '2026', 'note', 2)")
+	l.seqd.Hold()
+
+	l.run(Options{}, `  s: {keys: gapless, queries-without-key: none, queries: {a: [
+    "SELECT '2025', n::text, n FROM generate_series(1, 15, 2) n",
+    "VALUES ('2026', 'a', 1), ('2026', 'd', 4), ('2026', 'w', NULL)"]}}`,
+		`no document has the number 2 of key "2026"`, `the number 8 of key "2025", and 3 more gaps.`)
 }
 
 // While seqd serves, its last numbers can belong to documents that were created after the snapshot of the queries.

@@ -82,8 +82,8 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 	if !check {
 		err = errors.Join(err, c.endKey(true))
 	}
-	if c.passedGaps != nil {
-		err = errors.Join(err, errors.New(passedGapsWarning(c.passedGaps)))
+	if c.passedGaps.count > 0 {
+		err = errors.Join(err, errors.New(c.passedGaps.String()))
 	}
 
 	return loads, c.Ahead, errors.Join(err, c.contradictions.first)

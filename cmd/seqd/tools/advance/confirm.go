@@ -11,44 +11,24 @@ import (
 // This cannot find a process that holds a number, and has yet to send it to the database. Only the application's unique
 // index stops that one.
 
-// origin says who has given the gaps in keysJob.filled to their documents.
-type origin int
-
-const (
-	unknownOrigin origin = iota // The server is too old to say.
-	thisRun                     // This run assigns some of them.
-	earlierLoad                 // Keys were loaded earlier, perhaps by a run that assigned them.
-	restoredData                // The old cluster allocated them, so it has given them to no other document.
-)
-
-// findOrigin returns the origin of the gaps. Call it after the comparison and before the load. Every load ends the
-// staleness of the keys, so stale keys prove that the comparison has seen only restored requests.
-func (j *keysJob) findOrigin(ctx context.Context) (origin, error) {
-	if j.Assigned > 0 {
-		return thisRun, nil
-	}
-
-	stale, known, err := j.sequence.hasStaleKeys(ctx)
-	switch {
-	case !known:
-		return unknownOrigin, err
-	case stale:
-		return restoredData, nil
-	}
-
-	return earlierLoad, nil
-}
-
 // checkFilled follows the comparison that has found the gaps. The writer was open before that read, or is nil.
+//
+// A request does not record who has made it. But every load ends the staleness of the keys, so stale keys show that the
+// comparison has seen only restored requests. Those count as allocations of the old cluster, although a backup can
+// itself hold the assignments of an earlier restore.
 func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err error) {
-	if j.origin, err = j.findOrigin(ctx); err != nil {
-		return err
+	if j.Assigned == 0 {
+		if j.onlyRestored, err = j.sequence.hasStaleKeys(ctx); err != nil {
+			return err
+		}
 	}
+
 	if err := j.checkWriter(writer); err != nil {
 		return err
 	}
 
-	if j.run.Gaps == KeepGaps && j.origin == earlierLoad && j.sequence.suspension.isFromRestore() {
+	mayFollowARun := j.sequence.suspension.isFromRestore() && !j.onlyRestored
+	if j.run.Gaps == KeepGaps && mayFollowARun {
 		j.evidence.warn("seqd holds the numbers of some gaps for waiting documents, and --gaps keep does not take them back. " +
 			`If an earlier run has assigned them, see "Wrong assignments" in docs/advance.md before the applications start`)
 	}
@@ -73,16 +53,16 @@ func (j *keysJob) confirmGaps(ctx context.Context) error {
 }
 
 // checkWriter returns a refusal if an open transaction may be storing a number that a run has given to another
-// document. The writer can be nil. Otherwise awaitWriters has already warned about it.
+// document. The argument is the result of awaitWriters, which has already warned about it.
 func (j *keysJob) checkWriter(w *openWriter) error {
-	if w == nil || j.origin == restoredData {
+	if w == nil || j.onlyRestored {
 		return nil
 	}
 
 	number := "a number that this run assigns to another document"
-	if j.origin != thisRun {
-		number = "a number that seqd holds for a waiting document. This command cannot tell whether the number has always " +
-			"been that document's, or an earlier run has assigned it"
+	if j.Assigned == 0 {
+		number = "a number that seqd holds for a waiting document. This command cannot rule out that an earlier run has " +
+			"assigned that number"
 	}
 
 	return refuse("%s may be storing %s. The transaction must end first. %s. Then run the command again",

@@ -3,6 +3,7 @@ package advance
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"seqd/cmd/seqd/tools/pgsql"
 )
@@ -13,6 +14,7 @@ import (
 type contradictions struct {
 	first    error
 	requests []pgsql.Text // The key and the ID of up to maxContradictions requests, as rows.
+	freed    []string     // The numbers of those requests whose documents have stored another one.
 }
 
 // maxContradictions limits the length of the statement that deletes them.
@@ -31,6 +33,18 @@ func (c *comparison) contradict(key, request, format string, args ...any) {
 	}
 }
 
+// contradictByNumber records that a document has stored another number than seqd has allocated to it. Without the
+// request, the allocated number is a gap, unless another document has it.
+func (c *comparison) contradictByNumber(r record, allocated int64) {
+	x := &c.contradictions
+	if len(x.requests) < maxContradictions {
+		x.freed = append(x.freed, describeNumber(record{Key: r.Key, Number: allocated}))
+	}
+
+	c.contradict(r.Key, r.Request, "document %s has the number %d, but seqd gave it %d",
+		quoteKey(r.Request), r.Number, allocated)
+}
+
 // contradictByRival records that seqd has given the number of a document to another request.
 func (c *comparison) contradictByRival(r record, rival string) {
 	c.contradict(r.Key, rival,
@@ -44,23 +58,28 @@ func (x *contradictions) err(table, sequence pgsql.Text) error {
 		return nil
 	}
 
-	return refuse("%v. Before you delete anything, check that the queries return each request ID exactly as the application passes it. "+
-		`If the applications have run since a restore, follow "A late writer" in docs/runbook.md, or gaps can remain. `+
+	var gaps string
+	if x.freed != nil {
+		gaps = fmt.Sprintf(`The deletion frees %s, and can leave gaps. To fill them, follow "A late writer" in docs/runbook.md. `,
+			strings.Join(x.freed, ", "))
+	}
+
+	return refuse("%v. Before you delete anything, check that the queries return each request ID exactly as the application passes it. %s"+
 		"If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
 		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);",
-		x.first, table, sequence, pgsql.Join(x.requests, ", "))
+		x.first, gaps, table, sequence, pgsql.Join(x.requests, ", "))
 }
 
 // hasPlaceholders reports whether the queries seem to return other request IDs than the application passes: seqd holds
 // requests for several stored numbers, but knows no document. The requests are then probably right.
-func (c *comparison) hasPlaceholders() bool { return len(c.rivalled) > 1 && !c.anyKnown }
+func (c *comparison) hasPlaceholders() bool { return len(c.firstRivals) > 1 && !c.anyKnown }
 
 // checkPlaceholders warns about placeholders if the run loads no request IDs, and otherwise returns a refusal.
 func (c *comparison) checkPlaceholders() error {
-	example := c.rivalled[0]
-	problem := fmt.Sprintf("seqd has requests for stored numbers, such as %s for the number %d of key %s, but none is the ID of a document. "+
+	example := c.firstRivals[0]
+	problem := fmt.Sprintf("seqd has requests for stored numbers, such as %s for %s, but none is the ID of a document. "+
 		"Make the queries return each request ID exactly as the application passes it",
-		quoteKey(example.Request), example.Number, quoteKey(example.Key))
+		quoteKey(example.Request), describeNumber(example))
 
 	const otherwise = "If they already do, a retry of those requests would receive a duplicate. " +
 		`See "Other request IDs" in docs/advance.md`

@@ -30,15 +30,16 @@ type comparison struct {
 	generated *generator // the old generator of a migration, or nil
 
 	doubts          []string       // warnings for the report
-	passedGaps      []record       // the numbers that checkPassed has found
-	rivalled        []record       // the first two stored numbers that have a rival, each with the rival's ID
+	passedGaps      passedGaps     // for a warning
+	oldest          keyNumbers     // the numbers that keysJob.checkOldest has yet to check
+	firstRivals     []record       // the first two rivals that hold different numbers
 	anyKnown        bool           // whether seqd has the request of any document
 	contradictions  contradictions // The job fails if there are any.
 	matched         int64          // number of keys that seqd has too
 	exhausted       int64          // number of keys that have no value left after an old generator
 	growth          int64          // key memory that the changes need, in bytes
 	longest         []keyMove      // the longest moves
-	unclaimed       unclaimed      // the numbers that keysJob.findRivals has yet to check
+	unclaimed       keyNumbers     // the numbers that keysJob.checkRequests has yet to check
 	passedGenerator bool           // whether a key was moved past generated
 
 	key     string
@@ -121,6 +122,7 @@ func (c *comparison) endKey(isLast bool) error {
 	}
 
 	c.endNumber()
+	c.noteOldest()
 	if c.suspended { // Otherwise the last numbers can belong to documents that are too new for the queries.
 		c.checkPassed(c.series.previous, c.initial)
 	}

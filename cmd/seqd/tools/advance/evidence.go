@@ -25,7 +25,7 @@ import (
 //	A transaction is changing a table.                     Wait, and warn.       writers.go
 //	It is, and an assigned gap is unconfirmed.             Fail.                 confirm.go
 //	A gap has been stored since it was found.              Fail.                 confirm.go
-//	seqd has passed a number that no document has.         Warn.                 assignments.go
+//	seqd has passed a number that no document has.         Warn.                 passed_gaps.go
 //	Gaps are filled, and a table is in another database.   Warn.                 writers.go
 //	They are, and a query hides a materialized view.       Warn.                 writers.go
 //	A standby has not replayed what it has received.       Wait, and fail.       writers.go

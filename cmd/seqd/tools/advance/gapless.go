@@ -41,6 +41,7 @@ type series struct {
 	allocated map[int64]string // documents that have a number only in seqd, by that number
 	unstored  []int64          // the numbers in allocated that noteEarlierGaps has yet to pass, in order
 	overflow  bool             // whether maxWaiting was exceeded
+	assigned  bool             // whether the run assigns a number of this key
 	// earliest is the first number whose request seqd remembers, if remembers is set. Earlier requests have expired or
 	// were never made, and loading them would only waste memory.
 	earliest  int64
@@ -63,8 +64,7 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 
 	switch {
 	case r.Numbered && known && allocated != r.Number:
-		c.contradict(c.key, r.Request, "document %s has the number %d, but seqd gave it %d",
-			quoteKey(r.Request), r.Number, allocated)
+		c.contradictByNumber(r, allocated)
 	case r.Numbered && s.allocated[r.Number] != "":
 		c.contradictByRival(r, s.allocated[r.Number])
 	}
@@ -197,41 +197,6 @@ func (s *series) addWaiting(request string, allocated int64, known bool) {
 	}
 }
 
-// checkPassed notes the first number that seqd has passed although no document has it, between the previous document
-// and a position. It is too late to assign such a number, because seqd may have returned it. It is also the only sign
-// of a table that the file omits.
-//
-// A gap before the key's first remembered request is history, such as a document that was deleted before the move to
-// seqd.
-func (c *comparison) checkPassed(previous record, to sequence.State) {
-	s := &c.series
-	p := c.params
-	if c.gaps != FillGaps || !s.remembers || len(c.passedGaps) == maxDoubts {
-		return
-	}
-
-	at := after(s.earliest)
-	if previous.Numbered && isAhead(p, at, previous.Number) {
-		at = after(previous.Number)
-	}
-	if !sequence.Apart(at.LastValue, to.LastValue, p.Increment) {
-		return
-	}
-
-	for p.ValuesLeft(at) > 0 {
-		at = sequence.Skip(p, at, 1)
-		gap := at.LastValue
-		if isAhead(p, to, gap) || isAhead(p, c.initial, gap) {
-			return
-		}
-
-		if s.allocated[gap] == "" {
-			c.passedGaps = append(c.passedGaps, record{Key: c.key, Number: gap})
-			return
-		}
-	}
-}
-
 // fillGaps assigns the numbers between the key's position and a stored number to waiting documents. The flag oldest is
 // set if nothing shows that the key ever had an earlier number.
 func (c *comparison) fillGaps(stored int64, oldest bool) error {
@@ -264,6 +229,7 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		gap := sequence.Skip(p, c.at, 1).LastValue
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
 		s.waiting = s.waiting[1:]
+		s.assigned = true
 		c.Assigned++
 
 		if c.listAll || len(c.Assignments) < maxAssignments {

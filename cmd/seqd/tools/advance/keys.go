@@ -24,7 +24,8 @@ type keysJob struct {
 	pools    changes        // for passPool
 	before   sequence.State // the position of the ordinary counter
 	filled   changes        // the gaps that this run fills and, during a suspension, those that are already filled
-	origin   origin         // of the gaps in filled
+
+	onlyRestored bool // whether all gaps in filled were already filled in the restored data
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -189,7 +190,7 @@ func (j *keysJob) addRecords(ctx context.Context, k keyedQueries, c *comparison)
 			return err
 		}
 
-		return j.findRivals(ctx, c, c.takeUnclaimed(false))
+		return j.checkRequests(ctx, c, false)
 	})
 	if err != nil {
 		return records, err
@@ -199,7 +200,15 @@ func (j *keysJob) addRecords(ctx context.Context, k keyedQueries, c *comparison)
 		return records, err
 	}
 
-	return records, j.findRivals(ctx, c, c.takeUnclaimed(true))
+	return records, j.checkRequests(ctx, c, true)
+}
+
+// checkRequests looks for the requests in seqd that belong to no document. The flag is set after the last record.
+func (j *keysJob) checkRequests(ctx context.Context, c *comparison, isLast bool) error {
+	if err := j.eachRequest(ctx, c.takeUnclaimed(isLast), c.addRival); err != nil {
+		return err
+	}
+	return j.checkOldest(ctx, c)
 }
 
 // reportDoubts adds the warnings of a comparison. seqd should have no keys that the queries do not return, although a

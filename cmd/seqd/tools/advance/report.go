@@ -58,9 +58,9 @@ type Result struct {
 	sequence *definition // nil for counters in rows, and before validation
 	skip     pgsql.Text  // the statement that moves an estimated position further; "" if the position is known
 
-	passedGaps      []record // some of the numbers that seqd has passed although no document has them
-	mayHaveAssigned bool     // whether the job has started to load its assignments
-	hasAssigned     bool     // whether it has loaded all of them
+	passedGaps      passedGaps // for Report.warnAboutAssignments
+	mayHaveAssigned bool       // whether the job has started to load its assignments
+	hasAssigned     bool       // whether it has loaded all of them
 }
 
 // Findings holds the part of a Result that comes from comparing the stored IDs.

@@ -20,17 +20,17 @@ import (
 // unclaimed number is a rival.
 //
 // seqd cannot look a request up by its value. The comparison therefore collects the unclaimed numbers of a key in
-// blocks, and findRivals then reads the key's requests once.
+// blocks, and checkRequests then reads the key's requests once.
 
 // maxUnclaimedBlocks limits the memory for the unclaimed numbers of one key. Each time that a key exceeds it, its
 // requests are read again.
 const maxUnclaimedBlocks = 1 << 20
 
-// unclaimed holds the unclaimed numbers of some keys, in the order of the sequence.
-type unclaimed map[string][]sequence.Block
+// keyNumbers holds numbers of some keys, in the order of the sequence.
+type keyNumbers map[string][]sequence.Block
 
 // add adds a number, which must be after the key's earlier ones.
-func (u unclaimed) add(p sequence.Params, key string, number int64) {
+func (u keyNumbers) add(p sequence.Params, key string, number int64) {
 	blocks := u[key]
 	if last := len(blocks) - 1; last >= 0 && blocks[last].Last+p.Increment == number {
 		blocks[last].Last = number
@@ -40,7 +40,7 @@ func (u unclaimed) add(p sequence.Params, key string, number int64) {
 	u[key] = append(blocks, sequence.Block{First: number, Last: number, Increment: p.Increment})
 }
 
-func (u unclaimed) contains(p sequence.Params, key string, number int64) bool {
+func (u keyNumbers) contains(p sequence.Params, key string, number int64) bool {
 	blocks := u[key]
 	i := sort.Search(len(blocks), func(i int) bool { return !isAhead(p, after(blocks[i].Last), number) })
 	if i == len(blocks) || isAhead(p, after(number), blocks[i].First) {
@@ -71,7 +71,7 @@ func (c *comparison) endNumber() {
 	}
 
 	if c.unclaimed == nil {
-		c.unclaimed = unclaimed{}
+		c.unclaimed = keyNumbers{}
 	}
 
 	c.unclaimed.add(c.params, c.key, s.previous.Number)
@@ -79,20 +79,20 @@ func (c *comparison) endNumber() {
 
 // takeUnclaimed removes and returns the unclaimed numbers of the keys that have ended. It includes those of the current
 // key if they fill their memory, or if all is set.
-func (c *comparison) takeUnclaimed(all bool) unclaimed {
+func (c *comparison) takeUnclaimed(all bool) keyNumbers {
 	taken := c.unclaimed
 	c.unclaimed = nil
 
 	if current := taken[c.key]; !all && current != nil && len(current) < maxUnclaimedBlocks {
-		c.unclaimed = unclaimed{c.key: current}
+		c.unclaimed = keyNumbers{c.key: current}
 		delete(taken, c.key)
 	}
 
 	return taken
 }
 
-// findRivals reports the requests that hold any of the numbers as contradictions.
-func (j *keysJob) findRivals(ctx context.Context, c *comparison, numbers unclaimed) error {
+// eachRequest visits the requests in seqd that hold any of the numbers.
+func (j *keysJob) eachRequest(ctx context.Context, numbers keyNumbers, visit func(record)) error {
 	if len(numbers) == 0 {
 		return nil
 	}
@@ -113,16 +113,15 @@ FROM unnest($1::text[], $2::int8[], $3::int8[]) u (k, lowest, highest)
 JOIN %s ON sequence = %s AND key = k AND value BETWEEN lowest AND highest`,
 		d.keyTable(pginspect.RequestsTable), d.regclass())
 
-	var key, request string
-	var value int64
-	noteRival := func() {
-		if numbers.contains(c.params, key, value) {
-			c.addRival(record{Key: key, Request: request, Number: value})
+	r := record{Numbered: true}
+	filter := func() {
+		if numbers.contains(d.Params, r.Key, r.Number) {
+			visit(r)
 		}
 	}
 
 	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
-		return tx.Each(ctx, sql, []any{&key, &value, &request}, noteRival, keys, lowest, highest)
+		return tx.Each(ctx, sql, []any{&r.Key, &r.Number, &r.Request}, filter, keys, lowest, highest)
 	})
 }
 
@@ -132,7 +131,7 @@ func (c *comparison) addRival(rival record) {
 		rival.Number, quoteKey(rival.Request))
 
 	isSameNumber := func(r record) bool { return r.Key == rival.Key && r.Number == rival.Number }
-	if len(c.rivalled) < 2 && !slices.ContainsFunc(c.rivalled, isSameNumber) {
-		c.rivalled = append(c.rivalled, rival)
+	if len(c.firstRivals) < 2 && !slices.ContainsFunc(c.firstRivals, isSameNumber) {
+		c.firstRivals = append(c.firstRivals, rival)
 	}
 }

@@ -255,17 +255,17 @@ func (d *definition) isIdle(ctx context.Context) bool {
 	return t.idle[d.objectName]
 }
 
-// hasStaleKeys reports whether the keys come from a restore, and none has been loaded since. The result is not known
-// after an error, or if the server is older than 1.0.0.
-func (d *definition) hasStaleKeys(ctx context.Context) (stale, known bool, err error) {
+// hasStaleKeys reports whether the keys come from a restore, and none has been loaded since. It returns false for a
+// server before 1.0.0, which cannot say.
+func (d *definition) hasStaleKeys(ctx context.Context) (stale bool, err error) {
 	err = d.target.ask(ctx, func(ctx context.Context) error {
 		return d.target.conn.QueryRow(ctx, "SELECT seqd.has_stale_keys("+d.regclass()+")").Scan(&stale)
 	})
 	if pgclient.HasCode(err, "42883") { // undefined_function
-		return false, false, nil
+		return false, nil
 	}
 
-	return stale, err == nil, err
+	return stale, err
 }
 
 // isSuspended reports whether a restore, a recovery or a partial dump has left the sequence suspended.
