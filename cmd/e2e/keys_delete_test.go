@@ -175,8 +175,9 @@ func TestDeleteOldRequestsBesideCalls(t *testing.T) {
 	app.expect("SELECT nextval('invoices', 't0/2026', 'last')", "[[70002]]")
 }
 
-// TestDeleteOldRequestsBesideAFrozenNode leaves a call in the socket of a frozen follower. Its client has repeated it
-// on the leader, so only seqd health shows that the procedure must wait.
+// TestDeleteOldRequestsBesideAFrozenNode leaves a call in the socket of a frozen follower. seqd health must report
+// that node, and the call must do no harm if it runs before the commit. The test waits for the call itself, because on
+// busy cores it could be slower than seqd health.
 func TestDeleteOldRequestsBesideAFrozenNode(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
@@ -206,7 +207,7 @@ func TestDeleteOldRequestsBesideAFrozenNode(t *testing.T) {
 	steps := readRequestDeletion(t)
 	operator.run(steps.begin)
 	must.OK(t, cluster.Resume(frozen))
-	_, _ = answer.ReadAll() // The call may fail. On busy cores, it could also be slower than seqd health.
+	_, _ = answer.ReadAll() // The call may fail.
 	sqltest.Eventually(t, "the cluster is healthy", isHealthy)
 
 	operator.run(steps.commit)

@@ -221,21 +221,23 @@ PARTITION BY LIST (month);
 CREATE TABLE january PARTITION OF documents FOR VALUES IN (1); CREATE TABLE later PARTITION OF documents DEFAULT;
 INSERT INTO documents VALUES ('old', 'k', 1, 1), ('a', 'k', NULL, 1), ('b', 'k', NULL, 2)`)
 
-	code := manual.Code(t, "docs/keys.md", "The unique index")
-	shop.Exec(code[0])
-	store := code[1]
+	shop.Exec(manual.Code(t, "docs/keys.md", "The unique index")[0])
 
-	for range 2 { // A retry changes nothing.
-		shop.Exec(store, 2, "a")
-	}
-	for _, taken := range []int{1, 2} {
-		if err := shop.TryExec(store, taken, "b"); sqltest.Code(err) != "23505" {
-			t.Errorf("storing the number %d again: %v", taken, err)
-		}
+	const store = "UPDATE documents SET number = coalesce(number, %d) WHERE id = '%s'" // As in the example programs.
+	for range 2 {
+		shop.Exec(fmt.Sprintf(store, 2, "a"))
 	}
 
-	shop.Exec(store, 3, "b")
-	if got := shop.Rows("SELECT string_agg(id || number, ' ' ORDER BY number) FROM documents").First(); got != "old1 a2 b3" {
+	shop.Exec("INSERT INTO documents VALUES ('canceled', 'k', 3, 1)")
+	for taken := 1; taken <= 3; taken++ {
+		shop.WantCode(fmt.Sprintf(store, taken, "b"), "23505")
+	}
+
+	shop.Exec(fmt.Sprintf(store, 4, "b"))
+	shop.Exec("UPDATE documents SET month = 2") // A document that moves to another partition keeps its number.
+
+	got := shop.Rows("SELECT string_agg(id || number, ' ' ORDER BY number) FROM documents").First()
+	if got != "old1 a2 canceled3 b4" {
 		t.Errorf("the documents are %s", got)
 	}
 }

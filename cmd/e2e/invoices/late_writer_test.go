@@ -29,10 +29,10 @@ func TestLateWriter(t *testing.T) {
 	const duplicate, notImported = "duplicate key value", "were not imported"
 	for _, p := range []program{goProgram(t), pythonProgram(t)} {
 		for name, c := range map[string]struct{ documents, symptom string }{
-			"behind":                    {"z-late a-lost stored", duplicate},
-			"ahead":                     {"stored a-lost b-lost late", notImported},
-			"ahead, with a gap its own": {"b-lost stored c-lost a-late", notImported},
-			"behind and ahead":          {"z-late b-lost c-lost stored d-lost a-late", notImported},
+			"behind":                      {"z-late a-lost stored", duplicate},
+			"ahead":                       {"stored a-lost b-lost late", notImported},
+			"ahead, with a second number": {"b-lost stored c-lost a-late", notImported},
+			"behind and ahead":            {"z-late b-lost c-lost stored d-lost a-late", notImported},
 		} {
 			t.Run(p.name+"/"+name, func(t *testing.T) {
 				o := startOffice(t, p)
@@ -54,6 +54,17 @@ func TestLateWriter(t *testing.T) {
 	}
 }
 
+// The runbook's last step must also show a gap before a key's first document.
+func TestRunbookListsEveryGap(t *testing.T) {
+	shop := tooltest.InPostgres(t, `CREATE TABLE documents (number_key text, number bigint);
+INSERT INTO documents VALUES ('a', 1), ('a', 2), ('a', NULL), ('b', 2), ('b', 3), ('b', 6)`)
+
+	listGaps := manual.Code(t, "docs/runbook.md", "A late writer")[4]
+	if gaps := fmt.Sprint(shop.Rows(listGaps)); gaps != "[[b 1 1] [b 4 5]]" {
+		t.Errorf("the query lists %s", gaps)
+	}
+}
+
 // An operator who has only deleted the contradicting requests is left with a gap, which the runbook must show.
 func TestLateWriterAfterTheShortRemedy(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
@@ -63,7 +74,7 @@ func TestLateWriterAfterTheShortRemedy(t *testing.T) {
 
 	out := o.run("seqd advance ids.yaml || true")
 	tooltest.WantLine(t, out, "error: invoices: ", `"A late writer" in docs/runbook.md`)
-	o.ids.Exec(suggestedDelete.FindStringSubmatch(out)[1])
+	o.ids.Exec(suggestedDelete.FindString(out))
 	o.expect("retry", 0, "a-lost INV-2026-000005")
 
 	if gaps := fmt.Sprint(o.followRunbook()); gaps != "[[acme/2026 3 3]]" {
@@ -71,7 +82,10 @@ func TestLateWriterAfterTheShortRemedy(t *testing.T) {
 	}
 }
 
-var suggestedDelete = regexp.MustCompile("(DELETE FROM .*);")
+var (
+	suggestedDelete = regexp.MustCompile("DELETE FROM .*;")
+	freedNumber     = regexp.MustCompile(`the number (\d+) of key "(.*?)",`)
+)
 
 // office has a program, its database, and one seqd server that can be restored at the same address.
 type office struct {
@@ -195,17 +209,20 @@ func (o *office) followRunbook() sqltest.Rows {
 	assign := code[3]
 	listGaps := code[4]
 
-	var freed sqltest.Rows
+	var freed [][]string
 	for {
-		statement := suggestedDelete.FindStringSubmatch(o.run(list + " || true"))
-		if statement == nil {
+		out := o.run(list + " || true")
+		statement := suggestedDelete.FindString(out)
+		if statement == "" {
 			break
 		}
-		freed = append(freed, o.ids.Rows(statement[1]+" RETURNING key, value")...)
+
+		freed = append(freed, freedNumber.FindAllStringSubmatch(out, -1)...)
+		o.ids.Exec(statement)
 	}
 
-	for _, row := range freed {
-		here := strings.NewReplacer("acme/2026", row[0], "1004", row[1])
+	for _, match := range freed {
+		here := strings.NewReplacer("1004", match[1], "acme/2026", match[2])
 		o.giveAway(here.Replace(code[1]), here.Replace(code[2]))
 	}
 
