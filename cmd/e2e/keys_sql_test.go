@@ -234,10 +234,12 @@ INSERT INTO documents VALUES ('old', 'k', 1, 1), ('a', 'k', NULL, 1), ('b', 'k',
 	}
 
 	shop.Exec(fmt.Sprintf(store, 4, "b"))
-	shop.Exec("UPDATE documents SET month = 2") // A document that moves to another partition keeps its number.
+	shop.WantCode("INSERT INTO documents VALUES ('a', 'k', 2, 2)", "23505") // Partitions can repeat an ID too.
+	shop.WantCode("UPDATE documents SET month = 2", "23505")
+	shop.Exec("SET search_path = ''; INSERT INTO public.documents VALUES ('c', 'k', 5, 2); RESET search_path")
 
 	got := shop.Rows("SELECT string_agg(id || number, ' ' ORDER BY number) FROM documents").First()
-	if got != "old1 a2 canceled3 b4" {
+	if got != "old1 a2 canceled3 b4 c5" {
 		t.Errorf("the documents are %s", got)
 	}
 }

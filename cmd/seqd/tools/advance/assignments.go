@@ -60,8 +60,8 @@ func (r *Report) warnAboutAssignments() {
 
 	for _, result := range r.Results {
 		if result.passedGaps.count > 0 {
-			r.warnAbout(result.label, "%s. The file may omit a table or a database, whose numbers seqd can return again. "+
-				"%s search your other tables for such a number. If a table has it, add that table to the file, and run the command again. "+
+			r.warnAbout(result.label, "%s. The file may omit a table or a database, whose later numbers seqd can return again. "+
+				"%s search your other tables for the numbers without a document. If a table has one, add that table to the file, and run the command again. "+
 				`Otherwise see "Accounting for a number" in docs/keys.md`, &result.passedGaps, r.whenToSearch(assigning != nil))
 		}
 	}
@@ -77,8 +77,8 @@ func (r *Report) whenToSearch(assigns bool) string {
 	case !assigns:
 		return "To check,"
 	case r.DryRun:
-		return "A run could assign them to other documents. Before the run,"
+		return "A run could assign some of those to other documents. Before the run,"
 	}
 
-	return "This run may have assigned them to other documents. Before the applications start,"
+	return "This run may have assigned some of those to other documents. Before the applications start,"
 }

@@ -206,6 +206,16 @@ func TestNumberWithoutADocument(t *testing.T) {
 	}
 }
 
+// The omitted table has the numbers 1 and 3. The run that resumes must repeat the warning of the one that has assigned 3.
+func TestOldestNumbersAreCheckedAgain(t *testing.T) {
+	l := newFixture(t, twoSeries)
+	l.seqd.Hold()
+
+	entry := documents("s", "VALUES ('b', 2), ('d', 4), ('w', NULL)")
+	l.run(Options{}, entry, "number 3 is assigned", "no document has the number 1")
+	l.run(Options{Resume: true}, entry, "no document has the number 1")
+}
+
 // A key from before a move to seqd has no requests for its oldest numbers, so they show no omitted table.
 func TestMovedNumbersNeedNoDocument(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'c', 3)")
@@ -227,7 +237,7 @@ func TestOldGapsHideNoOmittedTable(t *testing.T) {
 	l.run(Options{}, `  s: {keys: gapless, queries-without-key: none, queries: {a: [
     "SELECT '2025', n::text, n FROM generate_series(1, 15, 2) n",
     "VALUES ('2026', 'a', 1), ('2026', 'd', 4), ('2026', 'w', NULL)"]}}`,
-		`no document has the number 2 of key "2026"`, `the number 8 of key "2025", and 3 more gaps.`)
+		`no document has the number 2 of key "2026"`, `holds for the number 14 of key "2025"`, "and 3 more gaps.")
 }
 
 // While seqd serves, its last numbers can belong to documents that were created after the snapshot of the queries.

@@ -14,7 +14,7 @@ import (
 type contradictions struct {
 	first    error
 	requests []pgsql.Text // The key and the ID of up to maxContradictions requests, as rows.
-	freed    []string     // The numbers of those requests whose documents have stored another one.
+	freed    []string     // The numbers that the deletion of those requests frees.
 }
 
 // maxContradictions limits the length of the statement that deletes them.
@@ -37,12 +37,13 @@ func (c *comparison) contradict(key, request, format string, args ...any) {
 // request, the allocated number is a gap, unless another document has it.
 func (c *comparison) contradictByNumber(r record, allocated int64) {
 	x := &c.contradictions
-	if len(x.requests) < maxContradictions {
-		x.freed = append(x.freed, describeNumber(record{Key: r.Key, Number: allocated}))
-	}
-
+	listed := len(x.requests)
 	c.contradict(r.Key, r.Request, "document %s has the number %d, but seqd gave it %d",
 		quoteKey(r.Request), r.Number, allocated)
+
+	if len(x.requests) > listed {
+		x.freed = append(x.freed, describeNumber(record{Key: r.Key, Number: allocated}))
+	}
 }
 
 // contradictByRival records that seqd has given the number of a document to another request.

@@ -41,7 +41,7 @@ type series struct {
 	allocated map[int64]string // documents that have a number only in seqd, by that number
 	unstored  []int64          // the numbers in allocated that noteEarlierGaps has yet to pass, in order
 	overflow  bool             // whether maxWaiting was exceeded
-	assigned  bool             // whether the run assigns a number of this key
+	hasFilled bool             // whether the key has a gap in keysJob.filled
 	// earliest is the first number whose request seqd remembers, if remembers is set. Earlier requests have expired or
 	// were never made, and loading them would only waste memory.
 	earliest  int64
@@ -108,6 +108,7 @@ func (c *comparison) noteEarlierGaps(r, previous record) error {
 	for len(s.unstored) > 0 && isAhead(c.params, after(s.unstored[0]), r.Number) {
 		gap := record{Key: c.key, Request: s.allocated[s.unstored[0]], Number: s.unstored[0], Numbered: true}
 		s.unstored = s.unstored[1:]
+		s.hasFilled = true
 		if err := c.noteGap(gap); err != nil {
 			return err
 		}
@@ -229,7 +230,7 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		gap := sequence.Skip(p, c.at, 1).LastValue
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
 		s.waiting = s.waiting[1:]
-		s.assigned = true
+		s.hasFilled = true
 		c.Assigned++
 
 		if c.listAll || len(c.Assignments) < maxAssignments {

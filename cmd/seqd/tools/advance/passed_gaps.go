@@ -15,9 +15,10 @@ import (
 // because seqd may have returned it. It is often the only sign of a table that the file omits, whose later numbers look
 // like gaps that a run should fill.
 
-// passedGaps holds the first number of some passed gaps, and counts them all.
+// passedGaps counts the passed gaps, and holds the first number of the latest ones. A table that is still in use has
+// recent numbers, which old gaps must not displace.
 type passedGaps struct {
-	urgent []record // in keys that have waiting documents; old gaps in other keys must not displace them
+	urgent []record // in keys that have waiting documents
 	others []record
 	count  int64
 }
@@ -28,9 +29,8 @@ func (g *passedGaps) add(gap record, isUrgent bool) {
 		list = &g.urgent
 	}
 
-	if len(*list) < maxDoubts {
-		*list = append(*list, gap)
-	}
+	*list = slices.Insert(*list, 0, gap)
+	*list = (*list)[:min(len(*list), maxDoubts)]
 	g.count++
 }
 
@@ -90,8 +90,8 @@ func (c *comparison) checkPassed(previous record, to sequence.State) {
 	}
 }
 
-// noteOldest is called at the end of a key. If the key receives an assignment, it adds the numbers before the first
-// document that seqd remembers to c.oldest. Other keys are left out, because their oldest documents are often archived.
+// noteOldest is called at the end of a key. If the key has a filled gap, it adds the numbers before the first document
+// that seqd remembers to c.oldest. Other keys are left out, because their oldest documents are often archived.
 func (c *comparison) noteOldest() {
 	s := &c.series
 	p := c.params
@@ -102,7 +102,7 @@ func (c *comparison) noteOldest() {
 	}
 
 	hasEarlierNumbers := c.exists && (!s.remembers || isAhead(p, after(p.Start), s.earliest))
-	if !s.assigned || !hasEarlierNumbers {
+	if c.gaps != FillGaps || !s.hasFilled || !hasEarlierNumbers {
 		return
 	}
 
@@ -123,7 +123,7 @@ func (j *keysJob) checkOldest(ctx context.Context, c *comparison) error {
 	})
 
 	for _, key := range slices.Sorted(maps.Keys(first)) {
-		c.passedGaps.add(first[key], true)
+		c.passedGaps.add(first[key], false)
 	}
 
 	c.oldest = nil

@@ -113,3 +113,10 @@ func TestPlaceholdersAcrossKeys(t *testing.T) {
 	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ""), "warning: s: seqd has requests", "seqd is past all stored IDs.")
 	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ", ('c', 'real', 1)"), "IN (VALUES ('a', 'x'), ('b', 'x'));")
 }
+
+// With --gaps keep, many documents can have the same request ID.
+func TestFreedNumberIsListedOnce(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'x', 1)")
+	l.run(Options{Gaps: KeepGaps}, documents("s", "SELECT 'x', generate_series(2, 9)"),
+		`The deletion frees the number 1 of key "k", and can leave gaps`)
+}
