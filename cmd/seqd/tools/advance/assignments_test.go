@@ -30,12 +30,11 @@ func lastLine(t *testing.T, r *Report) string {
 	return lines[len(lines)-1]
 }
 
-// when returns a value of Options.Progress that calls f at the start of a step.
-func when(step string, f func()) func(int, int, string) {
-	return func(_, _ int, current string) {
-		if current == step {
-			f()
-		}
+// wantNoWarning checks that a report has no warning about the entry s.
+func wantNoWarning(t *testing.T, r *Report) {
+	t.Helper()
+	if strings.Contains(fmt.Sprint(r.Warnings), "s: ") {
+		t.Errorf("false alarm: %q", r.Warnings)
 	}
 }
 
@@ -69,10 +68,7 @@ func TestFailureWithholdsAssignments(t *testing.T) {
 			}
 			l.want("SELECT max(last_value), (SELECT last_value FROM good) FROM sequence_keys", "[[1 5]]")
 
-			report = l.run(Options{Resume: true, Gaps: KeepGaps}, documents("s", fillable))
-			if strings.Contains(fmt.Sprint(report.Warnings), "s: ") {
-				t.Errorf("false alarm: %q", report.Warnings)
-			}
+			wantNoWarning(t, l.run(Options{Resume: true, Gaps: KeepGaps}, documents("s", fillable)))
 			l.want("SELECT nextval('s', 'k', 'w')", "[[4]]")
 		})
 	}
@@ -142,10 +138,7 @@ func TestKeepWarnsAboutEarlierAssignments(t *testing.T) {
 	l.run(Options{Gaps: KeepGaps}, entry, "warning: s: ", "--gaps keep does not take them back")
 
 	l.sql(l.ids, "DELETE FROM sequence_requests WHERE request = 'w'")
-	report := l.run(Options{Resume: true, Gaps: KeepGaps}, entry)
-	if strings.Contains(fmt.Sprint(report.Warnings), "s: ") {
-		t.Errorf("false alarm: %q", report.Warnings)
-	}
+	wantNoWarning(t, l.run(Options{Resume: true, Gaps: KeepGaps}, entry))
 	l.want("SELECT nextval('s', 'k', 'w')", "[[4]]")
 }
 
@@ -154,10 +147,7 @@ func TestKeepIsSilentAboutRestoredRequests(t *testing.T) {
 	l := newFixture(t, twoSeries+", ('s', 'k', 'w', 2)")
 	l.seqd.Hold()
 
-	report := l.run(Options{Gaps: KeepGaps}, documents("s", fillable))
-	if strings.Contains(fmt.Sprint(report.Warnings), "s: ") {
-		t.Errorf("false alarm: %q", report.Warnings)
-	}
+	wantNoWarning(t, l.run(Options{Gaps: KeepGaps}, documents("s", fillable)))
 }
 
 // TestNumberWithoutADocument restores a backup with the numbers 1 to 3. The cases without a warning resemble an
@@ -221,10 +211,7 @@ func TestMovedNumbersNeedNoDocument(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'c', 3)")
 	l.seqd.Hold()
 
-	report := l.run(Options{}, documents("s", "VALUES ('b', 2), ('c', 3), ('e', 5), ('w', NULL)"), "number 4 is assigned")
-	if strings.Contains(fmt.Sprint(report.Warnings), "s: ") {
-		t.Errorf("false alarm: %q", report.Warnings)
-	}
+	wantNoWarning(t, l.run(Options{}, documents("s", "VALUES ('b', 2), ('c', 3), ('e', 5), ('w', NULL)"), "number 4 is assigned"))
 }
 
 // Last year's key lacks seven deleted documents. This year's lacks the number 2, which is in an omitted table.
@@ -244,10 +231,7 @@ func TestOldGapsHideNoOmittedTable(t *testing.T) {
 func TestNewNumbersNeedNoDocument(t *testing.T) {
 	l := newFixture(t, twoSeries+", ('s', 'k', 'new', 2)")
 
-	report := l.run(Options{DryRun: true, Gaps: FillGaps}, documents("s", "VALUES ('a', 1), ('w', NULL)"))
-	if strings.Contains(fmt.Sprint(report.Warnings), "s: ") {
-		t.Errorf("false alarm: %q", report.Warnings)
-	}
+	wantNoWarning(t, l.run(Options{DryRun: true, Gaps: FillGaps}, documents("s", "VALUES ('a', 1), ('w', NULL)")))
 }
 
 // TestOmittedTable follows the warning. The credit notes have the numbers 2 and 4 of s, and the run also assigns a

@@ -90,6 +90,15 @@ func (l *fixture) run(o Options, entries string, parts ...string) *Report {
 	return report
 }
 
+// when returns a value of Options.Progress that calls f at the start of a step.
+func when(step string, f func()) func(int, int, string) {
+	return func(_, _ int, current string) {
+		if current == step {
+			f()
+		}
+	}
+}
+
 func plain(name string, queries ...string) string {
 	return fmt.Sprintf("  %s: {keys: none, queries: {a: [\"%s\"]}}\n", name, strings.Join(queries, `", "`))
 }
@@ -128,12 +137,10 @@ func TestFailureKeepsTheHold(t *testing.T) {
 			l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
 			l.seqd.Hold()
 
-			interfere := func(_, _ int, step string) {
-				if step == c.step {
-					l.sql(l.ids, c.inSeqd+"; SELECT")
-					l.sql(l.shop, c.inShop+"; SELECT")
-				}
-			}
+			interfere := when(c.step, func() {
+				l.sql(l.ids, c.inSeqd+"; SELECT")
+				l.sql(l.shop, c.inShop+"; SELECT")
+			})
 
 			report := l.run(Options{Resume: true, Progress: interfere}, c.entry+plain("good", "SELECT 5"),
 				c.message, "has resumed nothing")
@@ -151,11 +158,9 @@ func TestMarginCoversALateID(t *testing.T) {
 	l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
 	l.seqd.Hold()
 
-	store := func(_, _ int, step string) {
-		if step == "verifying s" {
-			l.sql(l.shop, "INSERT INTO t VALUES (15)")
-		}
-	}
+	store := when("verifying s", func() {
+		l.sql(l.shop, "INSERT INTO t VALUES (15)")
+	})
 
 	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"),
 		"The margin covers it", "The hold has ended")
@@ -204,11 +209,9 @@ func TestGapIsStoredAfterTheRead(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever')")
 	l.sql(l.shop, "CREATE TABLE t (r text, n int); INSERT INTO t VALUES ('a', 1), ('c', 3), ('w', NULL)")
 
-	store := func(_, _ int, step string) {
-		if step == "confirming s" {
-			l.sql(l.shop, "INSERT INTO t VALUES ('b', 2)")
-		}
-	}
+	store := when("confirming s", func() {
+		l.sql(l.shop, "INSERT INTO t VALUES ('b', 2)")
+	})
 
 	l.run(Options{Gaps: FillGaps, Progress: store}, documents("s", "TABLE t"), "has just stored the number 2")
 	l.run(Options{Gaps: FillGaps}, documents("s", "TABLE t"), "seqd is past all stored IDs.")
@@ -226,11 +229,9 @@ func TestGapIsStoredAmongMany(t *testing.T) {
     "SELECT k::text, r, n FROM generate_series(1, 5100) k, (VALUES ('a', -1), ('d', -16), ('v', NULL), ('w', NULL)) d (r, n)
     WHERE (k, r) <> (999, 'v')"]}}
 `
-			store := func(_, _ int, current string) {
-				if current == step {
-					l.sql(l.shop, "INSERT INTO t VALUES ('998', 'v', -6), ('999', 'late', -11)")
-				}
-			}
+			store := when(step, func() {
+				l.sql(l.shop, "INSERT INTO t VALUES ('998', 'v', -6), ('999', 'late', -11)")
+			})
 
 			l.run(Options{Gaps: FillGaps, Progress: store}, entry, `document "late" has just stored the number -11`)
 			l.want("SELECT count(*) FROM sequence_requests WHERE key = '999' AND request = 'w'", want)
