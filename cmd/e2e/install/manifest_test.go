@@ -16,6 +16,7 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/image/shell"
 )
 
@@ -103,17 +104,11 @@ func decodeObjects(in io.Reader) (map[string]manifest, error) {
 	}
 }
 
-func readFile(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(manual.Path(t, name))
-	must.OK(t, err)
-	return string(text)
-}
-
 // readObjects returns the objects of a file in examples/kubernetes by their kind.
 func readObjects(t *testing.T, name string) map[string]manifest {
 	t.Helper()
-	objects, err := decodeObjects(strings.NewReader(readFile(t, "examples/kubernetes/"+name)))
+	text := seqdserver.Sources(t, manual.Path(t, "examples/kubernetes/"+name))
+	objects, err := decodeObjects(strings.NewReader(text))
 	must.OK(t, err)
 	return objects
 }
@@ -203,7 +198,8 @@ func TestPodConnectionString(t *testing.T) {
 // TestComposeNeedsNoVariable checks that each variable has a default. Compose expands them for every command, so a
 // required one would make "docker compose kill" and "down" fail in a shell that lacks it.
 func TestComposeNeedsNoVariable(t *testing.T) {
-	os.Expand(readFile(t, "examples/compose/compose.yaml"), func(reference string) string {
+	text := seqdserver.Sources(t, manual.Path(t, "examples/compose/compose.yaml"))
+	os.Expand(text, func(reference string) string {
 		if !strings.Contains(reference, ":-") {
 			t.Errorf("${%s} has no default", reference)
 		}
