@@ -46,7 +46,7 @@ var copies = []struct{ pattern, to string }{
 	{"examples/compose/*", "doc/seqd/compose"},
 	{"examples/go/pool.go", "doc/seqd/examples"},
 	{"examples/go/cache.go", "doc/seqd/examples"},
-	{"examples/python/ids.py", "doc/seqd/examples"},
+	{"examples/python/ids*.py", "doc/seqd/examples"},
 	{"examples/python/orders_*.py", "doc/seqd/examples"},
 	{"examples/java/*", "doc/seqd/examples"},
 	{"examples/node/*", "doc/seqd/examples"},

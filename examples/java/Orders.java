@@ -8,7 +8,8 @@ class Seqd {
     // Given a list, the driver reports only the last host's error, which can hide a wrong password.
     static final String[] HOSTS = "ids1:5433,ids2:5433,ids3:5433".split(",");
     static final String URL = "jdbc:postgresql://%s/ids?user=app"
-        + "&targetServerType=primary&connectTimeout=1&socketTimeout=2";
+        + "&targetServerType=primary&connectTimeout=1&socketTimeout=2"
+        + "&prepareThreshold=0"; // PgBouncer needs this.
 
     /** The SQLSTATEs that a retry cannot fix, such as those of a missing sequence or a wrong password. */
     static final String PERMANENT = "(08004|0A|22|28|3D|3F|42|532|54|55).*";
@@ -19,9 +20,9 @@ class Seqd {
 
     /** Runs a statement that is safe to repeat, and returns its row of integers. Retries for up to 15 seconds. */
     Long[] query(String sql, String argument) {
-        long deadline = System.currentTimeMillis() + 15_000;
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(15);
         synchronized (this) {
-            while (System.currentTimeMillis() < deadline) {
+            while (System.nanoTime() - deadline < 0) {
                 try {
                     return attempt(sql, argument);
                 } catch (SQLException e) {

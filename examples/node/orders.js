@@ -18,14 +18,14 @@ const PERMANENT = /^(0A|22|28|3D|3F|42|532|54|55)|password/
 
 // Runs a statement that is safe to repeat, and returns its row of integers. Retries for up to 15 seconds.
 async function query(sql, ...args) {
-  for (let node = current, deadline = Date.now() + 15000; ; node = (node + 1) % nodes.length) {
+  for (let node = current, deadline = performance.now() + 15000; ; node = (node + 1) % nodes.length) {
     try {
       const { rows: [row] } = await nodes[node].query(sql, args)
       current = node
       return row
     } catch (e) {
       if (PERMANENT.test(e.code ?? e.message)) throw e
-      if (Date.now() > deadline) throw new Error('seqd is unavailable', { cause: e })
+      if (performance.now() > deadline) throw new Error('seqd is unavailable', { cause: e })
       await new Promise((resolve) => setTimeout(resolve, 100))
     }
   }

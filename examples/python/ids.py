@@ -1,10 +1,12 @@
 """Caches blocks of IDs from seqd, and survives the failure of a node. See docs/applications.md.
 
-To use psycopg2 instead, import it under the name psycopg.
+Change only HOSTS and SEQD. To use psycopg2 instead, import it under the name psycopg.
 """
 from __future__ import annotations
 
+import _thread
 import collections
+import contextlib
 import itertools
 import os
 import re
@@ -13,7 +15,6 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import Future
 from typing import Any, TypeVar
 
 import psycopg
@@ -53,6 +54,45 @@ def can_prefetch() -> bool:
     return not in_uwsgi_master and "gevent.threading" not in sys.modules
 
 
+def now() -> float:
+    """Returns monotonic seconds. Unlike time.monotonic, they also advance in tests that freeze the time."""
+    return time.clock_gettime(time.CLOCK_MONOTONIC)
+
+
+class Task:
+    """Runs a function in a new thread. Only the creator of a task waits for it.
+
+    An exception from a signal handler can leave a lock held, even in a with statement or in threading.Thread.start.
+    Signal handlers never run in a task, so only tasks take the locks that threads share.
+    """
+
+    def __init__(self, function: Callable[..., Any], *args: object) -> None:
+        self.value: Any = None
+        self.error: BaseException | None = None
+        self.running = threading.Lock()
+        self.running.acquire()
+        _thread.start_new_thread(self.run, (function, args))
+
+    def run(self, function: Callable[..., Any], args: tuple[object, ...]) -> None:
+        try:
+            self.value = function(*args)
+        except BaseException as e:  # noqa: BLE001 (result raises it)
+            self.error = e
+        self.running.release()
+
+    def wait(self, timeout: float = -1) -> bool:
+        """Reports whether the function has ended within timeout seconds."""
+        if ended := self.running.acquire(timeout=timeout):
+            self.running.release()
+        return ended
+
+    def result(self) -> Any:
+        self.wait()
+        if self.error:
+            raise self.error
+        return self.value
+
+
 class Seqd:
     """A connection that moves to the next node after an error. Create it once, and share it between threads."""
 
@@ -65,12 +105,15 @@ class Seqd:
 
     def query(self, sql: str, *args: object) -> Any:
         """Runs a statement that is safe to repeat, and returns its row. Retries for up to 15 seconds."""
-        if (own := self.own()) is not self:
-            return own.query(sql, *args)
+        deadline = now() + 15
+        try:
+            return Task(self.own().retry, sql, args, lambda: now() >= deadline).result()
+        finally:
+            deadline = 0  # after an interrupt, the task starts no further attempt
 
-        deadline = time.monotonic() + 15
+    def retry(self, sql: str, args: tuple[object, ...], expired: Callable[[], bool]) -> Any:
         with self.lock:
-            while time.monotonic() < deadline:
+            while not expired():
                 try:
                     return self.attempt(sql, args)
                 except psycopg.Error as e:
@@ -79,7 +122,7 @@ class Seqd:
                     self.error = e
                     self.disconnect()
                     time.sleep(0.1)
-                except BaseException:  # after an interrupt, the state of the connection is unknown
+                except BaseException:  # the state of the connection is unknown
                     self.disconnect()
                     raise
             raise TimeoutError("seqd is unavailable") from self.error
@@ -88,23 +131,31 @@ class Seqd:
         if not self.connection:
             self.connection = psycopg.connect(SEQD, host=next(self.hosts))
             self.connection.autocommit = True
-        # libpq has no timeout for a query, so a timer shuts down the socket.
-        with socket.socket(fileno=os.dup(self.connection.fileno())) as s, self.connection.cursor() as c:
-            timer = threading.Timer(2, s.shutdown, [socket.SHUT_RDWR])
-            timer.daemon = True
-            try:
-                timer.start()
-                c.execute(sql, args)
-                return c.fetchone()
-            finally:
-                timer.cancel()
-                if timer.is_alive():
-                    timer.join()
+            if hasattr(self.connection, "prepare_threshold"):  # psycopg2 never prepares statements
+                self.connection.prepare_threshold = None  # PgBouncer needs this
+
+        # libpq has no timeout for a query, so this shuts down the socket instead.
+        with socket.socket(fileno=os.dup(self.connection.fileno())) as s, self.connection.cursor() as cursor:
+            execution = Task(cursor.execute, sql, args)
+            if not execution.wait(2):
+                with contextlib.suppress(OSError):  # the node may have just reset the connection
+                    s.shutdown(socket.SHUT_RDWR)
+            execution.result()
+            return cursor.fetchone()
 
     def disconnect(self) -> None:
         if self.connection:
             self.connection.close()
         self.connection = None
+
+
+class Refill:
+    """The request for one block. The first task that gets the lock makes it, and the others share its outcome."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.prefetching = False
+        self.error: Exception | None = None
 
 
 class Sequence:
@@ -114,42 +165,46 @@ class Sequence:
         self.own = per_process(self, lambda: type(self)(name))
         self.name = name
         self.seqd = Seqd()
-        self.lock = threading.Lock()
-        self.cache: collections.deque[int] = collections.deque()
+        self.cache: collections.deque[int] = collections.deque()  # it is thread-safe without a lock
         self.uncached = False  # the sequence has no blocks, so each ID needs a call
-        self.thread = threading.Thread()  # the latest refill
-        self.filling: Future[None] = Future()  # its outcome
+        self.refill = Refill()  # in progress, or the next one
 
     def nextval(self) -> int:
         if (own := self.own()) is not self:
             return own.nextval()
 
         while True:
-            with self.lock:
-                low = not self.cache or (len(self.cache) <= 500 and can_prefetch())
-                if low and not self.uncached and not self.thread.is_alive():
-                    self.filling = Future()
-                    self.thread = threading.Thread(target=self.fill, args=[self.filling], daemon=True)
-                    self.thread.start()
-                if self.cache:
-                    return self.cache.popleft()
-                thread, filling = self.thread, self.filling
+            refill = self.refill
+            low = 0 < len(self.cache) <= 500 and not self.uncached
+            if low and not refill.prefetching and can_prefetch():
+                Task(self.fill, refill)
+                refill.prefetching = True
+
+            try:
+                return self.cache.popleft()
+            except IndexError:
+                pass
+
             if self.uncached:
                 return int(self.seqd.query("SELECT nextval(%s)", self.name)[0])
-            thread.join()
-            filling.result()  # only callers that find the cache empty see an error
+            Task(self.fill, refill).result()
+            if refill.error:  # only callers that find the cache empty see an error
+                raise refill.error
 
-    def fill(self, filling: Future[None]) -> None:
-        try:
-            first, last = self.seqd.query(BLOCK, self.name)
-            with self.lock:
+    def fill(self, refill: Refill) -> None:
+        with refill.lock:
+            if refill is not self.refill:
+                return
+
+            try:
+                first, last = self.seqd.query(BLOCK, self.name)
                 if first is None:
                     self.uncached = True
                 else:
                     self.cache.extend(range(first, last + 1))
-            filling.set_result(None)
-        except Exception as e:  # noqa: BLE001 (the callers raise it)
-            filling.set_exception(e)
+            except Exception as e:  # noqa: BLE001 (the callers raise it)
+                refill.error = e
+            self.refill = Refill()
 
 
 sequences: dict[str, Sequence] = {}

@@ -8,12 +8,13 @@ Run ../sql/invoices.sql, and replace the hosts here and in ids.py. Then run:
 import os
 import signal
 import sys
+import time
 from typing import Any, NoReturn
 
 import psycopg
 from psycopg.sql import quote
 
-from ids import Seqd
+from ids import Seqd, now
 
 # A locked document must not block the retry job, and a commit that is lost in a crash would leave a gap.
 SHOP = "host=db1 dbname=shop user=app connect_timeout=5 options='-c lock_timeout=2s -c synchronous_commit=on'"
@@ -27,8 +28,17 @@ checked_keys: set[str] = set()
 
 
 def check_autocommit(shop: Connection) -> None:
-    """Fails unless each statement commits at once. A pipeline is a transaction too."""
-    if not shop.autocommit or shop.info.transaction_status.name != "IDLE" or shop.info.pipeline_status:
+    """Fails unless each statement commits at once. A pipeline is a transaction too.
+
+    Threads can share a connection, but only if none of them opens a transaction on it.
+    """
+    deadline = now() + 5
+    while (status := shop.info.transaction_status.name) == "ACTIVE" and not shop.info.pipeline_status:
+        if now() > deadline:  # a running statement hides whether a transaction is open
+            raise RuntimeError("the connection has been busy for 5 seconds. Use a separate connection for invoices")
+        time.sleep(0.001)
+
+    if not shop.autocommit or status != "IDLE" or shop.info.pipeline_status:
         raise RuntimeError("a rollback would leave a gap. Use a connection with autocommit=True, outside a transaction")
 
 

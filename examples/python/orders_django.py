@@ -1,18 +1,18 @@
-"""A Django model whose primary key comes from ids.py."""
+"""A Django model whose primary key comes from seqd. It needs ids.py and ids_django.py."""
 from django.db import models
 
 from ids import nextval
-
-
-def next_order() -> int:
-    return nextval("orders")
+from ids_django import SeqdField
 
 
 class Order(models.Model):
-    # Django calls the default when it creates an instance, so bulk_create gets IDs too. If it updates or skips a
-    # conflicting row, the instance does not receive that row's ID, so query the row afterward.
-    id = models.BigIntegerField(primary_key=True, default=next_order, editable=False)
+    id = SeqdField("orders", primary_key=True)
     item = models.TextField()
 
     class Meta:
         db_table = "orders"
+
+
+def next_order() -> int:
+    """Returns an ID before its order is saved. Migrations from seqd 0.9.0 and earlier import this function."""
+    return nextval("orders")

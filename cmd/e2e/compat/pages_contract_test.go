@@ -21,7 +21,7 @@ func TestContract(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 
 	for _, a := range applications {
-		item := a.items[len(a.items)-1]
+		item := a.item()
 		t.Run(item, func(t *testing.T) {
 			a.require(t)
 			t.Parallel()
@@ -49,6 +49,13 @@ func TestContract(t *testing.T) {
 			}
 			if a.interrupts > 0 {
 				check("interrupt during a refill", (*contract).checkInterruptDuringRefill)
+			}
+
+			for _, command := range a.checks {
+				check(command, func(c *contract) {
+					c.use(command, "")
+					c.run(command)
+				})
 			}
 
 			check("restarts", (*contract).checkRestarts)

@@ -46,15 +46,9 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 		Args:    []string{"--cluster-listen", "off", "--hba-file", hba},
 	})
 
-	host, port := seqd.HostPort()
-	addresses := []string{"db1", pg.Host(), "ids1", host, "ids2", host, "ids3", host, "5433", port}
-	s := &site{
-		seqd:         seqd,
-		postgres:     pg,
-		ids:          "postgres://postgres@" + seqd.Addr() + "/ids",
-		shop:         pg.DSN("shop"),
-		placeholders: strings.NewReplacer(append(addresses, replacements...)...),
-	}
+	s := &site{seqd: seqd, postgres: pg, ids: "postgres://postgres@" + seqd.Addr() + "/ids", shop: pg.DSN("shop")}
+	_, port := seqd.HostPort()
+	s.route(port, replacements)
 
 	sqltest.Connect(t, seqd.DSN()).Exec("CREATE DATABASE ids")
 	sqltest.Connect(t, seqd.DSN()).Exec("CREATE ROLE with_password")
@@ -70,4 +64,11 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 		Exec(codeOf(t, "postgresql-tools.md", "Calling seqd from a column default", s.placeholders)[0])
 
 	return s
+}
+
+// route makes the programs that start later connect to the given port instead of seqd's default.
+func (s *site) route(port string, replacements []string) {
+	host, _ := s.seqd.HostPort()
+	addresses := []string{"db1", s.postgres.Host(), "ids1", host, "ids2", host, "ids3", host, "5433", port}
+	s.placeholders = strings.NewReplacer(append(addresses, replacements...)...)
 }

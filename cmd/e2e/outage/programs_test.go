@@ -110,7 +110,7 @@ func preparePrograms(t *testing.T) []program {
 		javaProgram(t),
 		script("psycopg", python, "-c", ids),
 		script("psycopg2", python, "-c", replace(t, ids, "import psycopg\n", "import psycopg2 as psycopg\n")),
-		script("ruby-pg", "ruby", "-e", source(t, "orders.rb")+driver(t, "pace.rb")),
+		script("ruby-pg", "ruby", "-e", source(t, "seqd.rb")+driver(t, "pace.rb")),
 		script("node-postgres", node, "-e", source(t, "orders.js")+driver(t, "pace.js")),
 	}
 }

@@ -1,7 +1,9 @@
 """Forks workers from a process that has used invoices.py, as uWSGI and gunicorn --preload do."""
 import ctypes
+import gc
 import os
 import sys
+import threading
 
 import psycopg
 
@@ -32,3 +34,29 @@ for tenant, fork in forks.items():
 
 assert [os.wait()[1] for _ in forks] == [0, 0]
 assert session() == parent_session, "a worker has closed its parent's connection"
+
+
+def transaction(opened, forked):
+    local.shop = psycopg.connect(invoices.SHOP)
+    local.shop.execute("INSERT INTO documents VALUES ('parent', 'parent/1998')")
+    opened.set()
+    forked.wait()
+    local.shop.commit()
+
+
+# The child drops the connection of the other thread, whose transaction must survive that.
+local, opened, forked = threading.local(), threading.Event(), threading.Event()
+thread = threading.Thread(target=transaction, args=[opened, forked])
+thread.start()
+opened.wait()
+if os.fork() == 0:
+    work("child")
+    gc.collect()
+    sys.exit()
+
+status = os.wait()[1]
+forked.set()
+thread.join()
+assert status == 0
+with psycopg.connect(invoices.SHOP, autocommit=True) as shop:
+    assert invoices.number_document(shop, "parent") == "INV-1998-000001"

@@ -1,6 +1,7 @@
 // Inserts with the node-postgres program of docs/applications.md, three at a time.
 require('pg').types.setTypeParser(20, Number) // Many applications round a bigint like this.
-const { orders, addOrder } = require(process.cwd() + '/page.js')
+Date.now = () => 0 // No deadline may depend on the wall clock.
+const { orders, addOrder } = require(process.cwd() + '/orders.js')
 
 async function add(name) {
   for (let i = 0; i < 6; i++) {

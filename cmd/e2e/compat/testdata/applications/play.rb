@@ -1,9 +1,11 @@
 # Inserts with the Rails program of docs/applications.md, before a fork and in both processes after it.
 require 'active_record'
+require 'active_support/testing/time_helpers'
 require 'stringio'
 $stdout.sync = true
 ActiveRecord::Base.establish_connection(adapter: 'postgresql', host: ENV['PGHOST'], database: 'shop', username: 'app')
-require 'page'
+require 'orders'
+Object.new.extend(ActiveSupport::Testing::TimeHelpers).freeze_time # No deadline may depend on the wall clock.
 
 def add(name)
   6.times do |i|
@@ -21,7 +23,7 @@ abort unless Process.wait2(child)[1].success?
 def in_child(reuse_pid)
   parent = Process.pid
   child = fork do
-    Seqd.const_set(:Process, Struct.new(:pid, :ppid).new(parent, Process.ppid)) if reuse_pid
+    Seqd.const_set(:Process, Process.clone.tap { |p| p.define_singleton_method(:pid) { parent } }) if reuse_pid
     yield
     GC.start
   end
@@ -37,6 +39,46 @@ def check_connection(reuse_pid)
   in_child(reuse_pid) { held.clear }
   raise "a child has closed its parent's connection" if session.call != parent
   held.first.send(:disconnect)
+end
+
+# Forks while another thread has an open transaction, and then while this thread has one.
+def fork_in_transaction
+  check = lambda do |&meanwhile|
+    Order.transaction do
+      order = Order.create!(item: 'parent')
+      meanwhile.call
+      raise "a child has ended its parent's transaction" unless Order.delete(order.id) == 1
+    end
+  end
+  child = -> { in_child(false) { Order.create!(item: 'child').delete } }
+
+  opened, forked = Queue.new, Queue.new
+  other = Thread.new { Order.connection_pool.with_connection { check.call { opened.close && forked.pop } } }
+  opened.pop
+  child.call
+  forked.close
+  other.join
+
+  check.call(&child)
+end
+
+# Interrupts a call at each of its steps in turn. Another thread must then get a new ID.
+def interrupt_everywhere(name)
+  [[[], false], [[0], false], [[], true]].each do |cache, uncached|
+    sequence = Seqd::Sequence.new(name)
+    sequence.instance_variable_set(:@uncached, uncached)
+    ids = [sequence.nextval]
+    (1..).each do |steps|
+      sequence.instance_variable_get(:@filling)&.join
+      sequence.instance_variable_get(:@cache).replace(cache)
+      tracer = TracePoint.new(:line, :c_return) { throw :interrupt if (steps -= 1).zero? }
+      finished = catch(:interrupt) { tracer.enable(target_thread: Thread.current) { sequence.nextval } }
+      ids += Thread.new { [sequence.nextval, sequence.nextval] }.value
+      break if finished
+    end
+    ids.delete(0)
+    raise "want many distinct IDs, got #{ids}" unless ids.size > 5 && ids == ids.uniq
+  end
 end
 
 # A model whose ID is not the primary key of its table.
@@ -91,7 +133,7 @@ end
 
 # Runs the migration that the example's comment shows.
 def create_table
-  Order.connection.instance_eval("#{File.read('page.rb')[/create_table .*/]} do |t| t.text :item end")
+  Order.connection.instance_eval("#{File.read('orders.rb')[/create_table .*/]} do |t| t.text :item end")
   Order.reset_column_information
 end
 
@@ -112,6 +154,8 @@ $stdin.each_line do |line|
     in_child(command != 'fork') {}
     in_child(command != 'fork') { Order.create!(item: 'child') }
   when 'take-500' then 500.times { Seqd.nextval('orders') }
+  when 'fork-in-transaction' then fork_in_transaction
+  when 'interrupt-everywhere' then interrupt_everywhere(name)
   when 'bulk' then bulk
   when 'create-table' then create_table
   else catch(:interrupt) { Order.create!(item: command) }

@@ -1,4 +1,5 @@
 """Drives a Python model of docs/applications.md, before a fork and in both processes after it."""
+import _thread
 import ctypes
 import gc
 import itertools
@@ -6,17 +7,26 @@ import os
 import signal
 import sys
 import threading
+import time
 import types
 
 import ids
 
-# psycopg cancels its statement after a KeyboardInterrupt, but not after the exception with which a job's time runs out.
+# No deadline may depend on the clocks that freezegun stops.
+ids.time = types.SimpleNamespace(**{**vars(time), "time": lambda: 0, "monotonic": lambda: 0})
+
+# A job's time runs out with an Exception, but Ctrl-C raises a BaseException.
 interrupts = itertools.cycle([TimeoutError, KeyboardInterrupt])
 
 
 def interrupt(*_):
     print("done", flush=True)
     raise next(interrupts)("interrupted")
+
+
+def await_tasks():
+    while _thread._count():
+        time.sleep(0.001)
 
 
 def fork_with_reused_pid():
@@ -35,7 +45,7 @@ def fork_into_namespace():
 
 
 def fork_without_hooks():
-    assert threading.active_count() == 1, "a remaining thread can deadlock the child's interpreter"
+    await_tasks()  # a remaining thread can deadlock the child's interpreter
     return ctypes.PyDLL(None).fork()
 
 
@@ -65,12 +75,76 @@ def check_prefetching():
     ):
         sys.modules[module] = types.SimpleNamespace(**contents)
         sequence = ids.Sequence("orders")
+        refill = sequence.refill
         sequence.cache.append(0)
         sequence.nextval()
         del sys.modules[module]
-        assert (sequence.thread.ident is not None) == want, (module, want)
+        assert refill.prefetching == want, (module, want)
         if want:
-            sequence.thread.join()
+            sequence.nextval()
+
+
+def interrupted_after(steps, call):
+    """Raises an exception in call after so many bytecode instructions, and reports whether call had that many."""
+    def trace(frame, event, _):
+        nonlocal steps
+        # psycopg, for example, would respond to Ctrl-C by waiting for a node that may be frozen.
+        assert frame.f_code.co_filename == ids.__file__, f"a signal can interrupt {frame.f_code}"
+        frame.f_trace_opcodes = True
+        if event == "opcode" and (steps := steps - 1) == 0:
+            raise KeyboardInterrupt
+        return trace
+
+    sys._getframe().f_trace_opcodes = True  # Python 3.12 needs this before settrace.
+    sys.settrace(trace)
+    try:
+        call()
+    except KeyboardInterrupt:
+        return True
+    finally:
+        sys.settrace(None)
+    return False
+
+
+def interrupt_everywhere(name):
+    """Interrupts a call at each of its instructions in turn. Another thread must then get a new ID."""
+    for cache, uncached in ([], False), ([0], False), ([], True):
+        sequence = ids.Sequence(name)
+        sequence.uncached = uncached
+        values = []
+        for steps in itertools.count(1):
+            await_tasks()
+            sequence.cache.clear()
+            sequence.cache.extend(cache)
+            # In a thread of its own, an interrupted exception handler does not clutter later tracebacks.
+            if not ids.Task(interrupted_after, steps, sequence.nextval).result():
+                break
+
+            other = threading.Thread(target=lambda: values.extend(sequence.nextval() for _ in range(2)), daemon=True)
+            other.start()
+            other.join(60)
+            assert not other.is_alive(), f"a thread hangs after an interrupt at instruction {steps}"
+
+        values = [value for value in values if value != 0]
+        assert len(values) == len(set(values)) > 20, values
+
+
+def check_refill_outcomes():
+    """Checks that the callers who wait for a refill share one request, and get its error even after a later success."""
+    sequence = ids.Sequence("orders")
+    failed, responses = sequence.refill, [ValueError("first"), (1, 1)]
+
+    def query(*_):
+        if isinstance(response := responses.pop(0), Exception):
+            raise response
+        return response
+
+    sequence.seqd.query = query
+    sequence.fill(failed)
+    sequence.fill(failed)
+    assert len(responses) == 1
+    assert sequence.nextval() == 1
+    assert str(failed.error) == "first"
 
 
 def play(name, add, add_many, commands, before_fork=lambda: None, in_fork=lambda: None):
@@ -86,6 +160,7 @@ def play(name, add, add_many, commands, before_fork=lambda: None, in_fork=lambda
             attempt(*items)
 
     check_prefetching()
+    check_refill_outcomes()
     add_six()
     before_fork()
     child = os.fork()
@@ -106,6 +181,8 @@ def play(name, add, add_many, commands, before_fork=lambda: None, in_fork=lambda
         elif command == "take-500":
             for _ in range(500):
                 ids.nextval("orders")
+        elif command == "interrupt-everywhere":
+            interrupt_everywhere(sequence)
         elif command in commands:
             commands[command]()
         else:

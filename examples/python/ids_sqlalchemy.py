@@ -1,0 +1,100 @@
+"""Lets SQLAlchemy models take their IDs from ids.py, and makes their engines safe to fork. Copy it unchanged."""
+from typing import Any
+
+from sqlalchemy import AsyncAdaptedQueuePool, BigInteger, Insert, PoolProxiedConnection, QueuePool
+from sqlalchemy.ext.compiler import compiles
+from sqlalchemy.orm import MappedColumn, mapped_column
+from sqlalchemy.pool import ConnectionPoolEntry, _ConnectionFairy, _ConnectionRecord
+
+from ids import nextval, per_process, process
+
+
+def seqd_column(sequence: str, **options: Any) -> MappedColumn[int]:
+    """Declares a bigint column that gets its missing values from a sequence. The options go to mapped_column."""
+    # SQLAlchemy knows each ID before the INSERT, so add_all is correct even if the IDs are not in ascending order.
+    # Without autoincrement=False, Alembic would give the column a sequence in PostgreSQL.
+    info = options.pop("info", {}) | {"seqd": True}  # for check_from_select
+    return mapped_column(BigInteger, autoincrement=False, default=lambda: nextval(sequence), info=info, **options)
+
+
+@compiles(Insert)  # a process can have only one such hook, so any of your own must call this instead of visit_insert
+def check_from_select(insert: Insert, compiler: Any, **options: Any) -> str:
+    """from_select calls a default only once. This rejects the statement if PostgreSQL would not report duplicates."""
+    sql = compiler.visit_insert(insert, **options)
+    if insert.select is None:
+        return sql
+
+    ids = {c for c in compiler.insert_prefetch if "seqd" in getattr(c, "info", ()) and c.table == insert.table}
+    if ids and ("ON CONFLICT" in sql or ids != set(insert.table.primary_key)):
+        raise ValueError("from_select would give all rows the same ID. Fetch the rows, and pass them to values(). "
+                         "For a single row, you can also select literal(nextval(...)) as its ID")
+    return sql
+
+
+def owner() -> tuple[int, int]:
+    """Identifies this process without its parent's ID, which changes if the parent exits during our transaction."""
+    return process()[:2]
+
+
+class Owned:
+    """Hides a driver's connection from forked processes, where SQLAlchemy then neither rolls it back nor closes it."""
+
+    __slots__ = ()
+
+    @property
+    def dbapi_connection(self) -> Any:
+        return self.owned_connection if self.owner == owner() else None
+
+    @dbapi_connection.setter
+    def dbapi_connection(self, connection: Any) -> None:
+        self.owner, self.owned_connection = owner(), connection
+
+
+class OwnedEntry(Owned, _ConnectionRecord):
+    """The pool's reference to a connection. The garbage collector uses it after dropping another thread's Session."""
+
+    __slots__ = ()
+
+
+class OwnedProxy(Owned, _ConnectionFairy):
+    """A Session's reference to a connection."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Any:
+        if self.owner != owner():
+            raise RuntimeError("this connection belongs to the parent process. After a fork, use a new Session")
+        return super().__getattr__(name)
+
+    def cursor(self, *args: Any, **kwargs: Any) -> Any:
+        return self.__getattr__("cursor")(*args, **kwargs)
+
+
+class PerProcessPool(QueuePool):
+    """Gives a forked process its own pool. For statistics and pool events there, use engine.pool.own()."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.own = per_process(self, self.recreate)
+        self.owner = owner()
+
+    def connect(self) -> PoolProxiedConnection:
+        proxy = QueuePool.connect(self.own())
+        connection = proxy.dbapi_connection
+        proxy.__class__ = OwnedProxy  # a pool cannot choose the class in another way
+        proxy.dbapi_connection = connection
+        return proxy
+
+    def dispose(self) -> None:
+        QueuePool.dispose(self.own())
+
+    def _create_connection(self) -> ConnectionPoolEntry:
+        return OwnedEntry(self)
+
+    def _do_return_conn(self, record: ConnectionPoolEntry) -> None:
+        if self.owner == owner():  # another thread may have held the queue's lock during the fork
+            super()._do_return_conn(record)
+
+
+class AsyncPerProcessPool(PerProcessPool, AsyncAdaptedQueuePool):
+    """PerProcessPool for create_async_engine."""
