@@ -1,6 +1,7 @@
 """Caches blocks of IDs from seqd, and survives the failure of a node. See docs/applications.md.
 
-Change only HOSTS and SEQD. To use psycopg2 instead, import it under the name psycopg.
+Change only HOSTS and SEQD. To use psycopg2 instead, import it under the name psycopg. With gevent, keep psycopg 3,
+because psycopg2 would block the whole process while a node is frozen.
 """
 from __future__ import annotations
 
@@ -63,7 +64,7 @@ class Task:
     """Runs a function in a new thread. Only the creator of a task waits for it.
 
     An exception from a signal handler can leave a lock held, even in a with statement or in threading.Thread.start.
-    Signal handlers never run in a task, so only tasks take the locks that threads share.
+    Signal handlers run in a task only under gevent, so tasks take all the locks that threads share.
     """
 
     def __init__(self, function: Callable[..., Any], *args: object) -> None:
@@ -107,7 +108,10 @@ class Seqd:
         """Runs a statement that is safe to repeat, and returns its row. Retries for up to 15 seconds."""
         deadline = now() + 15
         try:
-            return Task(self.own().retry, sql, args, lambda: now() >= deadline).result()
+            task = Task(self.own().retry, sql, args, lambda: now() >= deadline)
+            if not task.wait(20):  # connect_timeout does not cover DNS, and never expires if a test freezes the time
+                raise TimeoutError("seqd is unavailable")
+            return task.result()
         finally:
             deadline = 0  # after an interrupt, the task starts no further attempt
 

@@ -1,17 +1,21 @@
 """Lets Django models take their IDs from ids.py. Copy it unchanged, and leave it where your migrations import it."""
 from typing import Any
 
+from django.core import checks
 from django.db import NotSupportedError, models
-from django.db.models.sql.compiler import SQLInsertCompiler
+from django.db.models import signals
+from django.dispatch import receiver
 
 from ids import nextval
+
+NEW = object()  # stands for an ID until the INSERT allocates it
 
 
 class SeqdField(models.BigIntegerField):
     """A primary key that behaves like BigAutoField, but gets its values from a sequence in seqd.
 
-    It is not an AutoField, which Django would omit from the INSERT. It has no default and no get_pk_value_on_save,
-    because copies of an instance would share the ID, and save() would overwrite a row that already has it.
+    It is not an AutoField, which Django would omit from the INSERT. It has no get_pk_value_on_save, because save()
+    would then overwrite a row that already has the new ID.
     """
 
     db_returning = True  # an instance receives the ID of its row, even if an upsert has updated that row
@@ -25,21 +29,32 @@ class SeqdField(models.BigIntegerField):
         del options["blank"], options["editable"]
         return name, path, [self.sequence], options
 
+    def check(self, **kwargs: Any) -> list[checks.CheckMessage]:
+        errors = [checks.Error(f"SeqdField cannot have a {option}, which would replace its IDs.",
+                               hint=f"Remove the option {option}.", obj=self)
+                  for option in ("default", "db_default") if option in self.deconstruct()[3]]
+        return super().check(**kwargs) + errors
+
+    def pre_save(self, instance: models.Model, add: bool) -> Any:
+        value = super().pre_save(instance, add)  # Django 6 calls this twice, so it must not allocate
+        return NEW if add and value is None else value
+
+    def get_prep_value(self, value: Any) -> Any:
+        return None if value is NEW else super().get_prep_value(value)  # a lookup of NEW finds no row
+
     def get_db_prep_save(self, value: Any, connection: Any) -> Any:
-        """Replaces a missing ID. Unlike pre_save, this also runs for a fixture, and only once for each row."""
-        return MissingId(self.sequence) if value is None else super().get_db_prep_save(value, connection)
-
-
-class MissingId:
-    """Becomes a new ID in an INSERT. It stays NULL in an UPDATE, which must fail instead of renumbering a row."""
-
-    def __init__(self, sequence: str) -> None:
-        self.sequence = sequence
-
-    def as_sql(self, compiler: Any, connection: Any) -> tuple[str, list[int]]:
-        if not isinstance(compiler, SQLInsertCompiler):
-            return "NULL", []
+        if value is not NEW:
+            return super().get_db_prep_save(value, connection)
         if not connection.features.can_return_columns_from_insert:
             raise NotSupportedError("SeqdField needs a database with INSERT ... RETURNING. "
                                     "Use a BigIntegerField whose default calls ids.nextval")
-        return "%s", [nextval(self.sequence)]
+        return nextval(self.sequence)
+
+
+@receiver(signals.pre_save)
+def mark_fixture(instance: models.Model, raw: bool, **_: Any) -> None:
+    """Marks the missing ID of a fixture, for which Django does not call the field's pre_save."""
+    if raw:
+        for field in instance._meta.local_concrete_fields:
+            if isinstance(field, SeqdField):
+                setattr(instance, field.attname, field.pre_save(instance, add=True))

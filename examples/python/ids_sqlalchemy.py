@@ -26,14 +26,21 @@ def check_from_select(insert: Insert, compiler: Any, **options: Any) -> str:
 
     ids = {c for c in compiler.insert_prefetch if "seqd" in getattr(c, "info", ()) and c.table == insert.table}
     if ids and ("ON CONFLICT" in sql or ids != set(insert.table.primary_key)):
-        raise ValueError("from_select would give all rows the same ID. Fetch the rows, and pass them to values(). "
-                         "For a single row, you can also select literal(nextval(...)) as its ID")
+        raise ValueError("from_select would give all rows the same ID. Fetch the rows, and if there are any, pass "
+                         "them to values() as a list of dicts. For a single row, you can also select "
+                         "literal(nextval(...)) as its ID")
     return sql
 
 
 def owner() -> tuple[int, int]:
-    """Identifies this process without its parent's ID, which changes if the parent exits during our transaction."""
+    """Identifies this process among the living ones. It omits the parent's ID, which changes if the parent exits."""
     return process()[:2]
+
+
+def check_owner(held: Any) -> None:
+    if held.owner != owner():
+        raise RuntimeError("this connection belongs to the parent process. "
+                           "After a fork, use a new Session or Connection")
 
 
 class Owned:
@@ -62,12 +69,42 @@ class OwnedProxy(Owned, _ConnectionFairy):
     __slots__ = ()
 
     def __getattr__(self, name: str) -> Any:
-        if self.owner != owner():
-            raise RuntimeError("this connection belongs to the parent process. After a fork, use a new Session")
+        check_owner(self)
         return super().__getattr__(name)
 
     def cursor(self, *args: Any, **kwargs: Any) -> Any:
-        return self.__getattr__("cursor")(*args, **kwargs)
+        cursor = self.__getattr__("cursor")(*args, **kwargs)
+        return OwnedCursor(cursor) if args else cursor  # only a server-side cursor has a name
+
+
+class OwnedCursor:
+    """A server-side cursor, as for yield_per. If a child closed it, the parent's transaction would fail."""
+
+    def __init__(self, cursor: Any) -> None:
+        vars(self).update(owner=owner(), cursor=cursor)
+
+    def __getattr__(self, name: str) -> Any:
+        check_owner(self)
+        return getattr(self.cursor, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        setattr(self.cursor, name, value)
+
+    def __iter__(self) -> Any:
+        return self.__getattr__("__iter__")()
+
+    def __enter__(self) -> Any:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        if self.owner == owner():
+            self.cursor.close()
+
+
+inherited: list[object] = []  # keeps a parent's connections alive, because some drivers close them on collection
 
 
 class PerProcessPool(QueuePool):
@@ -88,12 +125,19 @@ class PerProcessPool(QueuePool):
     def dispose(self) -> None:
         QueuePool.dispose(self.own())
 
+    def recreate(self) -> QueuePool:
+        if self.owner != owner():  # engine.dispose() is about to drop this pool
+            inherited.append(self)
+        return super().recreate()
+
     def _create_connection(self) -> ConnectionPoolEntry:
         return OwnedEntry(self)
 
     def _do_return_conn(self, record: ConnectionPoolEntry) -> None:
-        if self.owner == owner():  # another thread may have held the queue's lock during the fork
+        if self.owner == owner():
             super()._do_return_conn(record)
+        else:  # another thread may have held the queue's lock during the fork
+            inherited.append(record)
 
 
 class AsyncPerProcessPool(PerProcessPool, AsyncAdaptedQueuePool):

@@ -38,6 +38,8 @@ def check_autocommit(shop: Connection) -> None:
             raise RuntimeError("the connection has been busy for 5 seconds. Use a separate connection for invoices")
         time.sleep(0.001)
 
+    if shop.closed:
+        raise psycopg.OperationalError("the connection is closed")
     if not shop.autocommit or status != "IDLE" or shop.info.pipeline_status:
         raise RuntimeError("a rollback would leave a gap. Use a connection with autocommit=True, outside a transaction")
 

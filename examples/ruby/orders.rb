@@ -1,5 +1,5 @@
-# A Rails model whose primary key comes from seqd.
-require_relative 'seqd' # If you put seqd.rb in the application's lib directory, use require instead.
+# A Rails model whose primary key comes from seqd. Save it as app/models/order.rb.
+require_relative 'seqd' # In a Rails application, put seqd.rb in lib, and write: require 'seqd'
 
 # The column must have no default: create_table :orders, id: :bigint, default: nil
 class Order < ActiveRecord::Base

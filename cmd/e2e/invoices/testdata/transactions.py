@@ -45,3 +45,5 @@ with psycopg.connect(invoices.SHOP) as shop:
     with concurrent.futures.ThreadPoolExecutor(4) as threads:
         numbers = threads.map(lambda i: invoices.add_invoice(shop, "acme", f"doc-{i}")[-2:], range(12))
     assert sorted(map(int, numbers)) == list(range(1, 13))
+
+unittest.TestCase().assertRaisesRegex(psycopg.OperationalError, "closed", invoices.add_invoice, shop, "acme", "doc")

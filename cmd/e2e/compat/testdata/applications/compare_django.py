@@ -1,10 +1,12 @@
 """Runs the same code on a model with SeqdField and on one with BigAutoField, and compares the outcomes."""
+import contextlib
 import copy
 import types
 import unittest
 import unittest.mock
 
 from django.core import serializers
+from django.core.exceptions import FieldError
 from django.db import IntegrityError, NotSupportedError, connection, models, transaction
 from django.forms import inlineformset_factory, model_to_dict, modelform_factory, modelformset_factory
 
@@ -29,6 +31,12 @@ def load(model, **entry):
     [loaded] = serializers.deserialize("python", [{"model": model._meta.label, "fields": {"item": "loaded"}, **entry}])
     loaded.save()
     return loaded.object
+
+
+@contextlib.contextmanager
+def raises(error):
+    with unittest.TestCase().assertRaises(error), transaction.atomic():
+        yield
 
 
 def unsaved(m):
@@ -102,16 +110,27 @@ def references(m):
 
 
 def reference_to_unsaved(m):
-    m.Line(order=m.Order(item="a")).save()
+    with raises(ValueError):
+        m.Line(order=m.Order(item="a")).save()
 
 
 def update_to_null(m):
-    m.Order.objects.filter(id=m.Order.objects.create(item="a").id).update(id=None)
+    m.Order.objects.create(item="a")
+    with raises(IntegrityError):
+        m.Order.objects.update(id=None)
+
+
+def added_to_empty_table(m):
+    with connection.schema_editor() as editor:
+        editor.remove_field(m.Line, m.Line._meta.pk)
+        editor.add_field(m.Line, m.Line._meta.pk)
+    return m.Line.objects.create()
 
 
 def forms(m):
     order = modelform_factory(m.Order, fields="__all__")({"id": 70, "item": "a"}).save()
-    data = {"form-TOTAL_FORMS": 2, "form-INITIAL_FORMS": 1, "form-0-id": order.id, "form-0-item": "b", "form-1-item": "c"}
+    data = {"form-TOTAL_FORMS": 2, "form-INITIAL_FORMS": 1,
+            "form-0-id": order.id, "form-0-item": "b", "form-1-item": "c"}
     formset = modelformset_factory(m.Order, fields="__all__")(data)
     assert formset.is_valid(), formset.errors
     return formset.save(), list(inlineformset_factory(m.Order, m.Line, fields="__all__")(instance=order)[0].fields)
@@ -131,12 +150,22 @@ def collisions(m):
         lambda: m.Order.objects.bulk_create([order]),
         lambda: m.Order.objects.get_or_create(item="a"),
     ):
-        with unittest.TestCase().assertRaises(IntegrityError), transaction.atomic():
+        with raises(IntegrityError):
             insert()
 
 
 def dictionary(m):
     return "id" in model_to_dict(m.Order.objects.create(item="a"))
+
+
+def added_to_rows(m):
+    m.Line.objects.create()
+    connection.check_constraints()  # A deferred check would block ALTER TABLE.
+    return added_to_empty_table(m)
+
+
+def listed_in_form(m):
+    modelform_factory(m.Order, fields=["id"])
 
 
 def without_returning(m):
@@ -145,10 +174,12 @@ def without_returning(m):
 
 
 SAME = [unsaved, copies, copy_of_a_row, save_after_delete, overwrite, explicit_ids, child, child_of_a_row, bulk_inserts,
-        upserts, fixtures, get_or_create, references, reference_to_unsaved, update_to_null, forms, collisions]
+        upserts, fixtures, get_or_create, references, reference_to_unsaved, update_to_null, forms, collisions,
+        added_to_empty_table]
 
 # examples/README.md names these differences. Each has its result with SeqdField.
-DIFFERENT = {dictionary: False, without_returning: NotSupportedError}
+DIFFERENT = {dictionary: False, listed_in_form: FieldError, added_to_rows: IntegrityError,
+             without_returning: NotSupportedError}
 
 
 def keys(value):
@@ -170,7 +201,9 @@ def outcome(scenario, m):
     try:
         with transaction.atomic():
             result = keys(scenario(m))
-    except (IntegrityError, NotSupportedError, ValueError) as e:
+    except Exception as e:
+        if scenario in SAME:
+            raise
         result = type(e)
 
     rows = [list(model.objects.order_by("pk").values_list()) for model in vars(m).values()]
@@ -181,6 +214,10 @@ def outcome(scenario, m):
 def compare():
     plain = family("Plain", models.BigAutoField(primary_key=True))
     seqd = family("Seqd", SeqdField("compared", primary_key=True))
+    assert seqd.Order._meta.pk.check() == []
+    [error] = family("Default", SeqdField("compared", primary_key=True, default=1)).Order._meta.pk.check()
+    assert error.hint == "Remove the option default."
+
     for scenario in [*SAME, *DIFFERENT]:
         got, ordinary = outcome(scenario, seqd), outcome(scenario, plain)
         as_documented = got == ordinary if scenario in SAME else got[0] == DIFFERENT[scenario] != ordinary[0]

@@ -9,6 +9,7 @@ import sys
 import threading
 import time
 import types
+import unittest.mock
 
 import ids
 
@@ -45,7 +46,7 @@ def fork_into_namespace():
 
 
 def fork_without_hooks():
-    await_tasks()  # a remaining thread can deadlock the child's interpreter
+    assert _thread._count() == 0, "a remaining thread can deadlock the child's interpreter"
     return ctypes.PyDLL(None).fork()
 
 
@@ -130,21 +131,28 @@ def interrupt_everywhere(name):
 
 
 def check_refill_outcomes():
-    """Checks that the callers who wait for a refill share one request, and get its error even after a later success."""
+    """Checks that a caller gets the error of the refill that it waited for, even if the next one has succeeded."""
     sequence = ids.Sequence("orders")
-    failed, responses = sequence.refill, [ValueError("first"), (1, 1)]
+    sequence.seqd.query = unittest.mock.Mock(side_effect=[ValueError("first"), (1, 1)])
 
-    def query(*_):
-        if isinstance(response := responses.pop(0), Exception):
-            raise response
-        return response
+    def overtaken(refill):  # The tasks of other callers run first.
+        ids.Sequence.fill(sequence, refill)
+        ids.Sequence.fill(sequence, sequence.refill)
+        ids.Sequence.fill(sequence, refill)
 
-    sequence.seqd.query = query
-    sequence.fill(failed)
-    sequence.fill(failed)
-    assert len(responses) == 1
-    assert sequence.nextval() == 1
-    assert str(failed.error) == "first"
+    sequence.fill = overtaken
+    unittest.TestCase().assertRaisesRegex(ValueError, "first", sequence.nextval)
+    assert list(sequence.cache) == [1] and sequence.seqd.query.call_count == 2
+
+
+def check_stuck_attempt():
+    """Checks that a call gives up on an attempt that never ends, as when freezegun disables connect_timeout."""
+    seqd, released, wait = ids.Seqd(), threading.Event(), ids.Task.wait
+    seqd.attempt = lambda *_: released.wait()
+    with unittest.mock.patch.object(ids.Task, "wait", lambda task, timeout=-1: wait(task, min(timeout, 0.01))):
+        unittest.TestCase().assertRaises(TimeoutError, seqd.query, "SELECT")
+    released.set()
+    await_tasks()
 
 
 def play(name, add, add_many, commands, before_fork=lambda: None, in_fork=lambda: None):
@@ -161,6 +169,7 @@ def play(name, add, add_many, commands, before_fork=lambda: None, in_fork=lambda
 
     check_prefetching()
     check_refill_outcomes()
+    check_stuck_attempt()
     add_six()
     before_fork()
     child = os.fork()
