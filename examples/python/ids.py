@@ -64,7 +64,7 @@ class Task:
     """Runs a function in a new thread. Only the creator of a task waits for it.
 
     An exception from a signal handler can leave a lock held, even in a with statement or in threading.Thread.start.
-    Signal handlers run in a task only under gevent, so tasks take all the locks that threads share.
+    Except under gevent, signal handlers never run in a task, so only tasks take the locks that threads share.
     """
 
     def __init__(self, function: Callable[..., Any], *args: object) -> None:
@@ -108,10 +108,7 @@ class Seqd:
         """Runs a statement that is safe to repeat, and returns its row. Retries for up to 15 seconds."""
         deadline = now() + 15
         try:
-            task = Task(self.own().retry, sql, args, lambda: now() >= deadline)
-            if not task.wait(20):  # connect_timeout does not cover DNS, and never expires if a test freezes the time
-                raise TimeoutError("seqd is unavailable")
-            return task.result()
+            return Task(self.own().retry, sql, args, lambda: now() >= deadline).result()
         finally:
             deadline = 0  # after an interrupt, the task starts no further attempt
 
@@ -133,10 +130,10 @@ class Seqd:
 
     def attempt(self, sql: str, args: tuple[object, ...]) -> Any:
         if not self.connection:
-            self.connection = psycopg.connect(SEQD, host=next(self.hosts))
-            self.connection.autocommit = True
-            if hasattr(self.connection, "prepare_threshold"):  # psycopg2 never prepares statements
-                self.connection.prepare_threshold = None  # PgBouncer needs this
+            connecting = Task(self.connect)
+            if not connecting.wait(10):  # connect_timeout does not cover DNS, and never expires if a test freezes time
+                raise psycopg.OperationalError("connection timeout expired")
+            self.connection = connecting.result()
 
         # libpq has no timeout for a query, so this shuts down the socket instead.
         with socket.socket(fileno=os.dup(self.connection.fileno())) as s, self.connection.cursor() as cursor:
@@ -146,6 +143,13 @@ class Seqd:
                     s.shutdown(socket.SHUT_RDWR)
             execution.result()
             return cursor.fetchone()
+
+    def connect(self) -> psycopg.Connection[Any]:
+        connection = psycopg.connect(SEQD, host=next(self.hosts))
+        connection.autocommit = True
+        if hasattr(connection, "prepare_threshold"):  # psycopg2 never prepares statements
+            connection.prepare_threshold = None  # PgBouncer needs this
+        return connection
 
     def disconnect(self) -> None:
         if self.connection:

@@ -14,8 +14,8 @@ NEW = object()  # stands for an ID until the INSERT allocates it
 class SeqdField(models.BigIntegerField):
     """A primary key that behaves like BigAutoField, but gets its values from a sequence in seqd.
 
-    It is not an AutoField, which Django would omit from the INSERT. It has no get_pk_value_on_save, because save()
-    would then overwrite a row that already has the new ID.
+    It is not an AutoField, which Django would omit from the INSERT. It allocates nothing before the INSERT, because
+    save() tries an UPDATE first if it knows the ID, and would overwrite a row that already has it.
     """
 
     db_returning = True  # an instance receives the ID of its row, even if an upsert has updated that row
@@ -39,6 +39,10 @@ class SeqdField(models.BigIntegerField):
         value = super().pre_save(instance, add)  # Django 6 calls this twice, so it must not allocate
         return NEW if add and value is None else value
 
+    def get_pk_value_on_save(self, instance: models.Model) -> Any:
+        """Takes the place of pre_save, which Django does not call for a fixture."""
+        return NEW if vars(instance._state).pop("fixture_without_id", False) else None
+
     def get_prep_value(self, value: Any) -> Any:
         return None if value is NEW else super().get_prep_value(value)  # a lookup of NEW finds no row
 
@@ -53,8 +57,6 @@ class SeqdField(models.BigIntegerField):
 
 @receiver(signals.pre_save)
 def mark_fixture(instance: models.Model, raw: bool, **_: Any) -> None:
-    """Marks the missing ID of a fixture, for which Django does not call the field's pre_save."""
-    if raw:
-        for field in instance._meta.local_concrete_fields:
-            if isinstance(field, SeqdField):
-                setattr(instance, field.attname, field.pre_save(instance, add=True))
+    """Notes a fixture that needs an ID. Other receivers must still see None as its primary key."""
+    if raw and instance.pk is None:
+        instance._state.fixture_without_id = True

@@ -74,11 +74,14 @@ class OwnedProxy(Owned, _ConnectionFairy):
 
     def cursor(self, *args: Any, **kwargs: Any) -> Any:
         cursor = self.__getattr__("cursor")(*args, **kwargs)
-        return OwnedCursor(cursor) if args else cursor  # only a server-side cursor has a name
+        return OwnedCursor(cursor) if args or kwargs.get("name") else cursor  # only a server-side cursor has a name
 
 
 class OwnedCursor:
-    """A server-side cursor, as for yield_per. If a child closed it, the parent's transaction would fail."""
+    """A server-side cursor, as for yield_per. If a child closed it, the parent's transaction would fail.
+
+    If a function of the driver rejects this wrapper, pass it the attribute cursor.
+    """
 
     def __init__(self, cursor: Any) -> None:
         vars(self).update(owner=owner(), cursor=cursor)
@@ -92,6 +95,9 @@ class OwnedCursor:
 
     def __iter__(self) -> Any:
         return self.__getattr__("__iter__")()
+
+    def __next__(self) -> Any:
+        return self.__getattr__("__next__")()
 
     def __enter__(self) -> Any:
         return self
@@ -126,7 +132,7 @@ class PerProcessPool(QueuePool):
         QueuePool.dispose(self.own())
 
     def recreate(self) -> QueuePool:
-        if self.owner != owner():  # engine.dispose() is about to drop this pool
+        if self.owner != owner():  # engine.dispose() drops the pool that it recreates
             inherited.append(self)
         return super().recreate()
 

@@ -14,7 +14,7 @@ import (
 )
 
 // TestProgramsBehindPgBouncer lets all programs share one session of seqd, through PgBouncer in transaction mode with
-// the manual's settings. It then stops seqd. Every program must give up, although its driver has stopped the wall clock.
+// the manual's settings. It then stops seqd. Each program must give up, although its driver stops the wall clock.
 func TestProgramsBehindPgBouncer(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 	t.Parallel()

@@ -15,7 +15,7 @@ from ids_django import SeqdField
 
 
 def family(name, field):
-    """Returns a model with the given primary key, a child model, and a model that refers to it."""
+    """Returns a model with the given primary key, a child model, a proxy, and a model that refers to it."""
     def model(suffix, base, **fields):
         return type(name + suffix, (base,), {"__module__": "shop.models", **fields})
 
@@ -23,7 +23,8 @@ def family(name, field):
                   code=models.IntegerField(unique=True, null=True, blank=True))
     line = model("Line", models.Model, id=field.clone(), item=models.TextField(),
                  order=models.ForeignKey(order, models.CASCADE, null=True, related_name="lines"))
-    return types.SimpleNamespace(Order=order, Rush=model("Rush", order), Line=line)
+    proxy = model("Proxy", order, Meta=type("Meta", (), {"proxy": True}))
+    return types.SimpleNamespace(Order=order, Rush=model("Rush", order), Line=line, Proxy=proxy)
 
 
 def load(model, **entry):
@@ -95,7 +96,17 @@ def upserts(m):
 
 
 def fixtures(m):
-    return load(m.Order), load(m.Order), load(m.Order, pk=1), load(m.Order, pk=70)
+    return load(m.Order), load(m.Proxy), load(m.Order, pk=1), load(m.Order, pk=70)
+
+
+def receivers(m):
+    def receive(instance, **_):
+        seen.append(instance.pk)
+
+    seen = []
+    for signal in models.signals.pre_save, models.signals.post_save:
+        signal.connect(receive, sender=m.Order)
+    return m.Order.objects.create(item="a"), load(m.Order), seen
 
 
 def get_or_create(m):
@@ -175,7 +186,7 @@ def without_returning(m):
 
 SAME = [unsaved, copies, copy_of_a_row, save_after_delete, overwrite, explicit_ids, child, child_of_a_row, bulk_inserts,
         upserts, fixtures, get_or_create, references, reference_to_unsaved, update_to_null, forms, collisions,
-        added_to_empty_table]
+        receivers, added_to_empty_table]
 
 # examples/README.md names these differences. Each has its result with SeqdField.
 DIFFERENT = {dictionary: False, listed_in_form: FieldError, added_to_rows: IntegrityError,
@@ -193,7 +204,7 @@ def keys(value):
 def outcome(scenario, m):
     """Returns a scenario's result or the class of its error, and the rows that it leaves. The IDs start at 1."""
     with connection.schema_editor() as editor:
-        for model in vars(m).values():
+        for model in m.Order, m.Rush, m.Line:
             editor.create_model(model)
 
     ids.sequences["compared"] = ids.Sequence("compared")

@@ -145,12 +145,22 @@ def check_refill_outcomes():
     assert list(sequence.cache) == [1] and sequence.seqd.query.call_count == 2
 
 
-def check_stuck_attempt():
-    """Checks that a call gives up on an attempt that never ends, as when freezegun disables connect_timeout."""
+def check_stuck_connect():
+    """Checks that a call moves on if connecting never ends, as when freezegun disables connect_timeout."""
     seqd, released, wait = ids.Seqd(), threading.Event(), ids.Task.wait
-    seqd.attempt = lambda *_: released.wait()
-    with unittest.mock.patch.object(ids.Task, "wait", lambda task, timeout=-1: wait(task, min(timeout, 0.01))):
-        unittest.TestCase().assertRaises(TimeoutError, seqd.query, "SELECT")
+
+    def expire_once(task, timeout=-1):
+        if timeout < 0:
+            return wait(task)
+        ids.Task.wait = wait
+        del seqd.connect  # The next attempt works.
+        return False
+
+    seqd.connect = released.wait
+    ids.Task.wait = expire_once
+    assert seqd.query("SELECT 1") == (1,)
+
+    seqd.disconnect()
     released.set()
     await_tasks()
 
@@ -169,7 +179,7 @@ def play(name, add, add_many, commands, before_fork=lambda: None, in_fork=lambda
 
     check_prefetching()
     check_refill_outcomes()
-    check_stuck_attempt()
+    check_stuck_connect()
     add_six()
     before_fork()
     child = os.fork()
