@@ -23,26 +23,24 @@ func TestProgramsBehindPgBouncer(t *testing.T) {
 	pooled := s.startPgBouncer(t)
 
 	var drivers []*driver
-	var items []string
 	for _, a := range applications {
 		a.require(t)
 		drivers = append(drivers, a.start(t, s, "app"))
-		items = append(items, a.item())
 	}
 	for _, d := range drivers {
 		d.output(t)
 	}
 
 	const calls = 12 // psycopg and JDBC would prepare a statement after five.
-	var sequences []string
+	var probes []*probe
 	for i, d := range drivers {
-		p := d.probe(t, s, items[i])
+		p := d.probe(t, s, applications[i].item())
 		p.use("pooled", uncached)
 		for range calls {
 			p.wantFreshID()
 		}
 
-		sequences = append(sequences, p.sequence)
+		probes = append(probes, p)
 		if left := sqltest.Column[string](pooled, "SELECT statement FROM pg_prepared_statements"); len(left) > 0 {
 			t.Fatalf("%s has left prepared statements in the shared session: %q", p.item, left)
 		}
@@ -52,11 +50,11 @@ func TestProgramsBehindPgBouncer(t *testing.T) {
 
 	must.OK(t, s.seqd.Stop())
 	for i, d := range drivers { // They wait at the same time, because each takes 15 seconds.
-		d.send(t, items[i], sequences[i])
+		d.send(t, probes[i].item, probes[i].sequence)
 	}
 	for i, d := range drivers {
 		if got := d.output(t); !strings.Contains(got, "seqd is unavailable") {
-			t.Errorf("%s printed %q without seqd, want that it is unavailable", items[i], got)
+			t.Errorf("%s printed %q without seqd, want that it is unavailable", probes[i].item, got)
 		}
 	}
 }
