@@ -24,6 +24,7 @@ var (
 	fastRow    = path{through: "allocateRow", traits: fast}
 	fastSeries = path{through: "sendFastSeries", traits: fast}
 	slowSeries = path{through: "(*seriesRows).send", avoids: "sendFastSeries"}
+	castSeries = path{through: "(*seriesCalls).NextVal"}
 	shortcut   = path{through: "(*oneRow).Next"}
 	executor   = path{through: ".NextVal"}
 	inFunction = path{through: ".NextVal plpgsql."}
@@ -42,6 +43,7 @@ var forms = []form{
 	{name: "fast by name", path: fastByName, sql: "SELECT nextval($1)", args: "s", traits: noReplay},
 	{name: "fast row", path: fastRow, sql: "SELECT nextval('s'), nextval('s')", each: 2},
 	{name: "fast series", path: fastSeries, sql: series, each: 3},
+	{name: "series with a cast", path: castSeries, sql: "SELECT nextval('s')::text FROM generate_series(1, 3)", each: 3},
 	{name: "shortcut", path: shortcut, sql: nextval, traits: namedPortal},
 	{name: "executor", path: executor, sql: "SELECT nextval('s') + 0"},
 	{name: "identity", path: inIdentity, sql: insert, create: tableWithIdentity, traits: inserts},
@@ -58,6 +60,9 @@ var forms = []form{
 	{name: "replay parked", path: replay, sql: nextval, pipeline: 3, traits: variant | parks},
 	{name: "fast", path: fastSingle, sql: nextval, traits: variant | noReplay},
 	{name: "slow series", path: slowSeries, sql: series, each: 3, traits: variant | namedPortal},
+	{name: "series with parameters", path: fastSeries, sql: boundSeries, args: "s 3", each: 3, traits: variant},
+	{name: "series by name", path: fastSeries, sql: "SELECT nextval($1::text) FROM generate_series(1, $2::int2)",
+		args: "s 3", each: 3, traits: variant | textName},
 	{name: "function", path: inFunction, sql: "SELECT next_id()", traits: variant},
 	{name: "trigger", path: inFunction, sql: insert, create: tableWithTrigger, traits: variant | inserts},
 	{name: "serial", path: executor, sql: insert, create: tableWithSerial, traits: variant | inserts | column},
@@ -358,13 +363,14 @@ var rules = []rule{
 		c.owner("ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s; GRANT USAGE ON s TO joe")
 		c.call(restarts, columnKeepsSequence)
 	}},
-	// Only the statement that waits keeps the old sequence. The rest of its pipeline looks the name up again.
+	// Only the statement that waits keeps the old sequence. The rest of its pipeline looks the name up again. PostgreSQL
+	// looks a name of type text up for each row; see the documentation of package sql.
 	{
 		name:       "rename and replace under a lock",
 		everywhere: true,
 		only:       plain | cached,
 		except:     uncommitted | shuffled,
-		notFor:     keyed,
+		notFor:     keyed | textName,
 		run: func(c *cell) {
 			c.call(continues)
 			c.callBehindLock("ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s; GRANT USAGE ON s TO joe")

@@ -32,6 +32,7 @@ const (
 	fast      // It uses a cached response.
 	replayed  // It uses the cached response to a whole request.
 	byName    // It looks up the name of the sequence without planning the statement.
+	textName  // It passes the name of the sequence as text instead of regclass.
 	inserts   // It inserts into the table t.
 	column    // It is the default of a column.
 	identity  // It fills an identity column.

@@ -27,6 +27,7 @@ type probe struct {
 	stingy    atomic.Bool // An allocation returns only CACHE values, however many the session requests.
 	holdsNext atomic.Bool // The next allocation waits until the test answers it.
 	arrived   chan *request
+	requests  atomic.Int64         // Number of allocations. On a follower, each would be a round trip to the leader.
 	lockedBy  atomic.Uint64        // The session that has locked a sequence, or 0. Its lock covers all sequences.
 	lagging   atomic.Pointer[view] // What the node has applied, if that is not everything.
 
@@ -114,6 +115,7 @@ type request struct {
 // submit starts an allocation, and reports whether it is pending.
 func (p *probe) submit(allocate, wake func()) (r *request, pending bool) {
 	p.noteCallers()
+	p.requests.Add(1)
 	r = &request{execute: sync.OnceFunc(allocate), parks: wake != nil, answered: make(chan struct{})}
 	r.answer = sync.OnceFunc(func() {
 		r.execute()

@@ -8,6 +8,7 @@
 //   - A prepared statement switches to a temporary sequence that is created later with the same name.
 //   - A sequence that a transaction has altered stays locked until the transaction ends, even after ROLLBACK TO
 //     SAVEPOINT.
+//   - SELECT nextval(name) FROM generate_series(…) looks a name of type text up once, not for each row.
 //   - Two concurrent CREATE SEQUENCE IF NOT EXISTS both succeed.
 //   - REVOKE on a sequence takes effect at the next call, even in an open transaction.
 //   - Rows that are equal under ORDER BY can come in another order.

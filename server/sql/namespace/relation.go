@@ -71,7 +71,7 @@ func RelationVisible(s Session, oid, schema engine.OID, name string) bool {
 
 // Relation resolves the name of a relation as regclassin does.
 func Relation(s Session, text string) (engine.OID, error) {
-	return WithRetry(s, func() (engine.OID, error) { return classByName(s, text) })
+	return WithRetry(s, func() (engine.OID, error) { return KnownRelation(s, text) })
 }
 
 // SequenceNamed finds a sequence by its unqualified name. The name is used verbatim, without unquoting or case
@@ -87,7 +87,8 @@ func SequenceNamed(s Session, name string) (engine.OID, bool) {
 	return 0, false
 }
 
-func classByName(s Session, text string) (engine.OID, error) {
+// KnownRelation is like Relation, but does not look for a missing name in a newer catalog.
+func KnownRelation(s Session, text string) (engine.OID, error) {
 	names, err := parser.ParseNameList(text)
 	if err != nil {
 		return 0, err

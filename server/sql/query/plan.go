@@ -267,8 +267,11 @@ func nextvalsOf(q *query) (calls []Nextval) {
 }
 
 // plain reports whether the query maps each row of FROM to one result row, with no other clauses.
-func (q *query) plain() bool {
-	return q.where == nil && q.group == nil && q.sort == nil && q.limit == nil && q.offset == nil && len(q.ctes) == 0 &&
+func (q *query) plain() bool { return q.group == nil && q.plainOrGrouped() }
+
+// plainOrGrouped is like plain, but allows aggregation.
+func (q *query) plainOrGrouped() bool {
+	return q.where == nil && q.sort == nil && q.limit == nil && q.offset == nil && len(q.ctes) == 0 &&
 		q.srfs == nil && q.windows == nil && q.op == parser.SetOpNone && !q.distinct &&
 		q.convert == nil && q.values == nil
 }

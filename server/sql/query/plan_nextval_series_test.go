@@ -20,6 +20,13 @@ func TestNextvalSeries(t *testing.T) {
 		"SELECT nextval('s') FROM generate_series(9223372036854775807, -9223372036854775808, -9223372036854775808)": true,
 		"SELECT nextval('s') FROM generate_series(1, NULL)":                                                         true,
 		"SELECT nextval('s') FROM generate_series(1, 10, 0)":                                                        true,
+		"SELECT nextval('s'::text)::text FROM generate_series(1, least($1::int2 + 1, 1000))":                        true,
+		"SELECT nextval('s')::int FROM generate_series(1, 5)":                                                       false,
+		"SELECT nextval('s') FROM generate_series(1, (random() * 5)::int)":                                          false,
+		"SELECT nextval('s' || g) FROM generate_series(1, 5) g":                                                     false,
+		"SELECT array_agg(nextval('s')) FROM generate_series(1, 5) g GROUP BY g":                                    false,
+		"SELECT array_agg(nextval('s')) FROM generate_series(1, 5) HAVING false":                                    false,
+		"SELECT nextval('s') FROM generate_series(1, 5) GROUP BY ()":                                                false,
 		"SELECT nextval('s') FROM generate_series(1, 5) WITH ORDINALITY":                                            false,
 		"SELECT nextval('s') FROM generate_series(1, 5) a, generate_series(1, 2) b":                                 false,
 		"SELECT nextval('s') FROM generate_series(1, 5) LIMIT 2":                                                    false,
@@ -47,7 +54,7 @@ func TestNextvalSeries(t *testing.T) {
 			args[i] = pgtypes.NewInt(17)
 		}
 
-		count, ok := series.Count(args)
+		count, ok := series.Count(f, args)
 		rows, err := p.Open(f, args)
 		if err != nil {
 			t.Fatal(err)
@@ -65,8 +72,8 @@ func TestNextvalSeries(t *testing.T) {
 		if ok != (err == nil) || n != count {
 			t.Errorf("%s: counted %d %v; %d rows, %v", sql, count, ok, n, err)
 		}
-		if series.Sequence != seqS {
-			t.Errorf("%s: sequence %d", sql, series.Sequence)
+		if oid, _ := series.Sequence(f, args); oid != seqS {
+			t.Errorf("%s: sequence %d", sql, oid)
 		}
 	}
 }

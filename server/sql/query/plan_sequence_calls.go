@@ -1,20 +1,23 @@
 package query
 
-import "strings"
+import (
+	"strings"
 
-// SequenceCalls reports how a query that changes no rows may use sequences, as far as its plan shows. The first result
-// lists the calls of nextval whose argument is a constant or a parameter. The second result is true if the query calls
-// another function that changes a sequence, such as setval. User-defined functions are not examined.
+	"seqd/engine"
+	"seqd/server/sql/pgtypes"
+)
+
+// SequenceCalls reports how a query that changes no rows may use sequences, as far as its plan and its parameters show.
+// The first result lists the sequences that it passes to nextval. The second result is true if the query calls another
+// function that changes a sequence, such as setval. User-defined functions are not examined. If args is nil, calls that
+// depend on a parameter are left out.
 //
 // The method walks the whole plan. It is safe for concurrent use only if the plan consists of nextval calls.
-func (p *Plan) SequenceCalls() (nextvals []Nextval, others bool) {
-	switch {
-	case p.nextvals != nil:
-		return p.nextvals, false
-	case p.series != nil:
-		return []Nextval{{Sequence: p.series.Sequence, Param: -1}}, false
-	case p.root == nil || p.Changes():
-		return nil, false
+func (p *Plan) SequenceCalls(s Session, args []pgtypes.Value) (sequences []engine.OID, others bool) {
+	add := func(argument expr) {
+		if oid, ok := knownSequence(s, argument, args); ok {
+			sequences = append(sequences, oid)
+		}
 	}
 
 	var visitor func(int) func(*expr)
@@ -23,18 +26,28 @@ func (p *Plan) SequenceCalls() (nextvals []Nextval, others bool) {
 		case *sublinkExpr:
 			n.q.walkAll(0, visitor)
 		case *callExpr:
-			if call, ok := nextvalOf(n); ok {
-				nextvals = append(nextvals, call)
+			if n.Fn.Source == "nextval_oid" && namesOneSequence(n.args[0]) {
+				add(n.args[0])
 			}
 			others = others || changesSequence(n.Fn.Source)
 		}
 
 		return false
 	}
-
 	visitor = func(int) func(*expr) { return func(e *expr) { anyExpr(*e, visit) } }
-	p.root.walkAll(0, visitor)
-	return nextvals, others
+
+	switch {
+	case p.nextvals != nil:
+		for _, target := range p.root.targets {
+			visit(target)
+		}
+	case p.series != nil:
+		add(p.series.sequence)
+	case p.root != nil && !p.Changes():
+		p.root.walkAll(0, visitor)
+	}
+
+	return sequences, others
 }
 
 // changesSequence reports whether the built-in function with the given source changes a sequence. The result is false

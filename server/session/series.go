@@ -1,0 +1,156 @@
+package session
+
+import (
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/server/session/datarow"
+	"seqd/server/session/values"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
+)
+
+// ORMs fetch a block of IDs with SELECT nextval('s') FROM generate_series(1, n). On a follower, one request for each
+// value would cost n round trips, so such a statement allocates many values at a time. It never allocates values for
+// rows that the client has not asked for yet, because the session may call nextval or currval between two fetches.
+
+// seriesBatch is the number of values that a generate_series query allocates at a time. The batch is small, so that
+// its rows fit in the output buffer even just before a flush.
+const seriesBatch = 512
+
+// openSeries starts a statement that calls nextval for each row of generate_series.
+func (s *Session) openSeries(p *portal, series *query.NextvalSeries) (query.Rows, error) {
+	count, ok := series.Count(evaluator{s}, p.args)
+	if !ok {
+		return s.openPlan(p.stmt, p.args)
+	}
+
+	if series.Result == query.PlainRows {
+		if oid, ok := series.Sequence(evaluator{s}, p.args); ok {
+			p.series = &seriesRows{session: s, oid: oid, count: count, left: count}
+			return p.series, nil
+		}
+	}
+
+	calls := &seriesCalls{evaluator: evaluator{s}, left: count}
+	if series.Result == query.OneArray {
+		calls.due = count
+	}
+
+	rows, err := p.stmt.plan.Open(calls, p.args)
+	if err != nil {
+		return nil, err
+	}
+
+	return &executedSeries{Rows: rows, calls: calls}, nil
+}
+
+// rowsOfFetch returns how many of the remaining rows a fetch reads. A limit of 0 means all rows.
+func rowsOfFetch(left uint64, limit uint32) uint64 {
+	if limit == 0 {
+		return left
+	}
+	return min(left, uint64(limit))
+}
+
+// seriesRows is the result of SELECT nextval('s') FROM generate_series(…).
+type seriesRows struct {
+	session *Session
+	oid     engine.OID
+	count   uint64 // Total number of rows.
+	left    uint64 // Number of rows not yet sent.
+	row     [1]pgtypes.Value
+}
+
+// Next implements query.Rows.
+func (r *seriesRows) Next() ([]pgtypes.Value, error) {
+	if r.left == 0 {
+		return nil, nil
+	}
+
+	v, err := r.session.nextval(r.oid)
+	if err != nil {
+		return nil, err
+	}
+
+	r.left--
+	r.row[0] = pgtypes.NewInt(v)
+	return r.row[:], nil
+}
+
+// Close implements query.Rows.
+func (r *seriesRows) Close() {}
+
+// send writes up to limit rows directly to the output, and returns the number written. A limit of 0 means all rows.
+// It allocates values only for the rows that it sends.
+func (r *seriesRows) send(p *portal, limit uint32) (sent uint64, err error) {
+	s := r.session
+	slice := s.timeSlice()
+	most := rowsOfFetch(r.left, limit)
+
+	for sent < most {
+		if cause := s.interrupt.Pending(); cause != nil {
+			return sent, cause
+		}
+		if slice.Tick() {
+			slice.Step()
+		}
+
+		block, err := s.nextvals(values.Plain, r.oid, min(most-sent, seriesBatch))
+		if err != nil {
+			return sent, s.clientError(err)
+		}
+
+		n := block.Count()
+		s.conn.SetOutput(datarow.AppendInt8Rows(s.conn.Output(int(n)*datarow.Int8RowMax), block, p.formats.Binary(0)))
+		if s.conn.Err() != nil {
+			return sent, errClientGone()
+		}
+
+		sent += n
+		r.left -= n
+	}
+
+	return sent, nil
+}
+
+// executedSeries is the result of a series that needs the executor, for example to cast the values.
+type executedSeries struct {
+	query.Rows
+	calls *seriesCalls
+}
+
+// expectFetch announces that the caller reads up to limit rows, unless one of them fails.
+func (r *executedSeries) expectFetch(limit uint32) {
+	r.calls.due = max(r.calls.due, rowsOfFetch(r.calls.left, limit))
+}
+
+// seriesCalls is the query.Session of an executedSeries. It answers the calls of nextval from a block.
+type seriesCalls struct {
+	evaluator
+	left uint64 // Number of calls that the statement has not made yet.
+	due  uint64 // Number of those calls that it makes before it returns to the client, as far as that is known.
+
+	oid    engine.OID     // The sequence of the block. The executor resolves a name again for each row.
+	block  sequence.Block // The allocated values, starting with the next one.
+	unused uint64         // Number of values in block.
+}
+
+// NextVal implements query.Session.
+func (c *seriesCalls) NextVal(oid engine.OID) (_ int64, err error) {
+	if c.unused == 0 || oid != c.oid {
+		c.block, err = c.s.nextvals(values.Plain, oid, min(max(c.due, 1), seriesBatch))
+		if err != nil {
+			return 0, err
+		}
+
+		c.oid = oid
+		c.unused = c.block.Count()
+	}
+
+	v := c.block.First
+	c.block.First += c.block.Increment
+	c.unused--
+	c.left--
+	c.due -= min(c.due, 1)
+	return v, nil
+}
