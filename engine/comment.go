@@ -227,6 +227,19 @@ func (n *notes) labels(yield func(*SecurityLabel) bool) {
 	})
 }
 
+// SecurityLabelsOn returns the security labels on the objects with the given OID, ordered by class, column and
+// provider.
+func (d *Database) SecurityLabelsOn(oid OID) (labels []*SecurityLabel) {
+	list, _ := denseGet(d.notes.dense, oid)
+	for _, o := range list {
+		if l, ok := o.(*SecurityLabel); ok {
+			labels = append(labels, l)
+		}
+	}
+
+	return labels
+}
+
 // CommentsAbout yields the user-defined comments on an object and its columns.
 func (d *Database) CommentsAbout(class Class, oid OID, yield func(*Comment) bool) {
 	list, _ := denseGet(d.notes.dense, oid)

@@ -111,13 +111,15 @@ type catalogRelation struct {
 	exact         bool // Whether prefix is the whole name.
 	// ofExtensions is set for pg_depend if the query accepts only dependencies on extensions.
 	ofExtensions bool
+	// scanOnly is set for pg_seclabel if the client is pg_dump, because a lookup would bypass scanForDump.
+	scanOnly bool
 }
 
 func (r catalogRelation) OID() engine.OID      { return engine.OID(r.t.Relation().OID) }
 func (r catalogRelation) Schema() engine.OID   { return engine.OID(r.t.Relation().SchemaOID) }
 func (r catalogRelation) RowType() pgtypes.OID { return r.t.Relation().RowType }
 func (r catalogRelation) Size(s Session) int   { return r.t.Size(s) }
-func (r catalogRelation) Indexed(c int) bool   { return r.t.Indexed(c) }
+func (r catalogRelation) Indexed(c int) bool   { return !r.scanOnly && r.t.Indexed(c) }
 
 func (r catalogRelation) Scan(s Session) (Scan, error) {
 	if scan, err := r.scanForDump(s); scan != nil || err != nil {
@@ -334,7 +336,7 @@ func relationIn(s Session, schema engine.OID, name string) (Relation, *builtin.R
 			continue
 		}
 		if t, ok := syscat.ByOID(engine.OID(r.OID)); ok {
-			return catalogRelation{t: t}, nil
+			return catalogRelation{t: t, scanOnly: name == "pg_seclabel" && s.IsPgDump()}, nil
 		}
 		return nil, r
 	}

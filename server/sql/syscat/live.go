@@ -128,7 +128,11 @@ var lives = map[string]live{
 			"objoid": commentsOf,
 		},
 	},
-	"pg_seclabel": {rows: func(env Env) Rows { return each(securityLabels(env), labelRow) }},
+	"pg_seclabel": {
+		rows: func(env Env) Rows { return each(securityLabels(env), labelRow) },
+		size: sequenceCount, // A scan examines every sequence, even if few have a label.
+		by:   finder{"objoid": labelsOf},
+	},
 
 	"pg_authid": {
 		rows: func(env Env) Rows { return each(inInitdbOrder(collect(env.Catalog().Roles), roleOID), roleRow) },

@@ -2,6 +2,7 @@ package syscat
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"seqd/engine"
@@ -142,22 +143,30 @@ func sharedCommentRow(row []value, c *engine.Comment) {
 	copy(row, []value{oid(c.OID), oid(engine.OID(c.Class)), text(c.Text)})
 }
 
-// securityLabels returns the stored labels of a database, and a label for each sequence whose label options differ
-// from the defaults. A secret that a suspended sequence has never used is hidden, because it does not belong to the
-// position.
+// securityLabels returns all visible labels of a database.
 func securityLabels(env Env) []*engine.SecurityLabel {
-	audited := map[engine.OID]bool{}
-	list := slices.DeleteFunc(collect(env.Database().SecurityLabels), func(l *engine.SecurityLabel) bool {
-		if l.Audits() {
-			audited[l.OID] = true
-		}
-		return l.Internal()
-	})
+	db := env.Database()
+	return visibleLabels(env, collect(db.SecurityLabels), db.Sequences)
+}
 
-	for seq := range env.Database().Sequences {
+// labelsOf returns the labels on an object of any class, its columns included.
+func labelsOf(env Env, key value) Rows {
+	db := env.Database()
+	sequences := slices.Values(found(db.SequenceByOID(keyOID(key))))
+	return each(visibleLabels(env, db.SecurityLabelsOn(keyOID(key)), sequences), labelRow)
+}
+
+// visibleLabels returns the stored labels that are not internal, and a label for each of the sequences whose label
+// options differ from the defaults. It overwrites stored. A secret that a suspended sequence has never used is hidden,
+// because it does not belong to the position.
+func visibleLabels(
+	env Env, stored []*engine.SecurityLabel, sequences iter.Seq[*engine.Sequence],
+) []*engine.SecurityLabel {
+	list := slices.DeleteFunc(stored, (*engine.SecurityLabel).Internal)
+	for seq := range sequences {
 		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq) &&
 			slices.Contains([]engine.Cause{"", engine.SecretInUse}, env.Database().Suspension(seq))
-		if text := seqlabel.Of(seq, audited[seq.OID]).Text(showSecret); text != "" {
+		if text := seqlabel.Of(seq, env.Database().Audited(seq.OID)).Text(showSecret); text != "" {
 			list = append(list, &engine.SecurityLabel{
 				Class:    engine.ClassRelation,
 				OID:      seq.OID,
