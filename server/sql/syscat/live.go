@@ -8,7 +8,11 @@ type finder = map[string]func(env Env, key value) Rows
 
 // lives maps the name of a system catalog to its live part: the rows that are generated from the engine's objects.
 var lives = map[string]live{
-	"pg_class":     {rows: classRows, size: relationCount, by: finder{"oid": classByOID, "relname": classByName}},
+	"pg_class": {
+		rows: classRows,
+		size: relationCount,
+		by:   finder{"oid": classByOID, "relname": classByName, "reltype": classByRowType},
+	},
 	"pg_attribute": {rows: attributeRows, size: attributeCount, by: finder{"attrelid": attributesOf}},
 	"pg_attrdef": {
 		rows: func(env Env) Rows { return defaultRows(collect(env.Database().Tables)) },

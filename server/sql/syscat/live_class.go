@@ -71,6 +71,17 @@ func classByName(env Env, key value) Rows {
 	return classes(env, list)
 }
 
+// classByRowType finds the table or view that has the given row type. The array type of a row type belongs to none.
+func classByRowType(env Env, key value) Rows {
+	table, array := TypedTable(keyOID(key))
+	if array {
+		return noRows
+	}
+
+	t, ok := env.Database().TableByOID(table)
+	return classes(env, found[engine.Relation](t, ok))
+}
+
 func classes(env Env, list []engine.Relation) Rows {
 	return each(list, func(row []value, r engine.Relation) {
 		switch r := r.(type) {

@@ -22,7 +22,15 @@ const schema = `CREATE SCHEMA other; CREATE EXTENSION citext; CREATE SEQUENCE s;
 	CREATE INDEX ON other.parent (up); CREATE VIEW v AS SELECT id, 'good'::mood, nextval('s') FROM parent;
 	CREATE TABLE gone (id int PRIMARY KEY REFERENCES parent, m mood); DROP TABLE gone;
 	ALTER TABLE parent ADD CONSTRAINT late CHECK (id > 0); COMMENT ON CONSTRAINT late ON parent IS 'x'; COMMENT ON COLUMN parent.m IS 'y';
-	CREATE TABLE a23456789012345678901234567890123456789012345678901234567890123 ()`
+	CREATE TABLE a23456789012345678901234567890123456789012345678901234567890123 ();
+	CREATE SEQUENCE audited WITH (audit = blocks); CREATE SEQUENCE other.audited WITH (audit = blocks, values = time);
+	CREATE SEQUENCE mixed WITH (values = shuffled); CREATE SEQUENCE own WITH (values = shuffled);
+	ALTER SEQUENCE own OWNER TO reader; COMMENT ON SEQUENCE mixed IS 'z';
+	CREATE TEMP SEQUENCE brief WITH (values = shuffled); CREATE TEMP TABLE scratch (id int)`
+
+// userOIDs lists the OIDs of the objects in schema. Most of them have no row in a given catalog, or only a hidden one.
+const userOIDs = `SELECT oid FROM (SELECT oid FROM pg_class UNION SELECT oid FROM pg_type
+	UNION SELECT oid FROM pg_namespace UNION SELECT oid FROM pg_extension) o WHERE oid >= 16384`
 
 // TestLookupsMatchScans checks that a lookup by any indexed column finds as many rows as a scan, for every value that
 // the column has. Otherwise the result of a query would depend on its plan.
@@ -73,6 +81,25 @@ func TestLookupsMatchScans(t *testing.T) {
 				r.Name, column)) {
 				t.Errorf("%s.%s = %s: a scan finds %s rows, but a lookup finds %s",
 					r.Name, column, row[0], row[1], row[2])
+			}
+		}
+	}
+
+	// The contents of a label depend on the role and on the transaction. IS TRUE forces a scan.
+	for _, change := range []string{
+		"RESET ROLE",
+		"SET ROLE reader",
+		`RESET ROLE; BEGIN; ALTER SEQUENCE s SET (audit = blocks); SECURITY LABEL ON SEQUENCE audited IS NULL;
+			DROP SEQUENCE mixed; CREATE SEQUENCE uncommitted WITH (values = time)`,
+	} {
+		run(change)
+		for catalog, column := range map[string]string{"pg_seclabel": "objoid", "pg_class": "reltype"} {
+			for _, key := range run(userOIDs) {
+				query := fmt.Sprintf("SELECT * FROM %s WHERE (%s = '%s')", catalog, column, key[0])
+				got := fmt.Sprintf("%s", run(query))
+				if want := fmt.Sprintf("%s", run(query+" IS TRUE")); got != want {
+					t.Errorf("after %s: %s: got %s, want %s", change, query, got, want)
+				}
 			}
 		}
 	}

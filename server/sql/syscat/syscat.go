@@ -62,6 +62,7 @@ type live struct {
 // optionalReferences lists the indexed columns in which OID 0 means that the row refers to no object.
 var optionalReferences = map[string]bool{
 	"typelem": true, "typarray": true, "typrelid": true, "conrelid": true, "contypid": true, "confrelid": true,
+	"reltype": true,
 }
 
 // searchesSchemas lists the indexed columns whose lookup searches every schema for a name.
