@@ -45,6 +45,8 @@ type Call struct {
 	// Record lists the columns from the column definition list of a function that returns record. Their names are
 	// in Out.
 	Record []RecordColumn
+	// SequenceName is set for seqd.suspended_sequences if the query accepts only the sequences with this name.
+	SequenceName string
 }
 
 // RecordColumn is a column of a column definition list.

@@ -1,6 +1,9 @@
 package function
 
 import (
+	"cmp"
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -258,7 +261,12 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 	var sequences []*engine.Sequence
 	var causes []engine.Cause
 	db := s.Database()
-	for seq := range db.Sequences {
+	candidates := db.Sequences
+	if c.SequenceName != "" {
+		candidates = slices.Values(sequencesNamed(db, c.SequenceName))
+	}
+
+	for seq := range candidates {
 		cause, err := reader.Suspension(s, seq)
 		if err != nil {
 			return nil, err
@@ -282,4 +290,16 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 		return RecordOf(c.Out, []Value{s.Regclass(seq.OID), text(schema), text(seq.Name),
 			text(cause.Missing()), text(string(cause)), text(cause.Reason()), text(cause.Hint(name))}), true, nil
 	}, nil
+}
+
+// sequencesNamed returns the sequences of all schemas that have the given name, in OID order.
+func sequencesNamed(db *engine.Database, name string) (list []*engine.Sequence) {
+	for schema := range db.Schemas {
+		if seq, ok := db.Sequence(schema.OID, name); ok {
+			list = append(list, seq)
+		}
+	}
+
+	slices.SortFunc(list, func(a, b *engine.Sequence) int { return cmp.Compare(a.OID, b.OID) })
+	return list
 }

@@ -122,3 +122,24 @@ func TestLookupsMatchAnOrdinaryTable(t *testing.T) {
 		}
 	}
 }
+
+// TestSuspendedSequencesByName checks that a condition on sequencename changes only which sequences are examined.
+func TestSuspendedSequencesByName(t *testing.T) {
+	c, _ := startHeld(t, "CREATE SCHEMA a; CREATE SEQUENCE a.s; CREATE SEQUENCE t; CREATE SEQUENCE s; CREATE TABLE u ()")
+
+	const view = "seqd.suspended_sequences"
+	for _, test := range [][2]string{
+		{view + " WHERE sequencename = 's'", "[[a.s] [s]]"},
+		{view + " WHERE sequencename = 't'", "[[t]]"},
+		{view + " WHERE sequencename = 't'::text", "[[t]]"},
+		{view + " WHERE sequencename = 'u'", "[]"},
+		{view + " WHERE sequencename <> 's'", "[[t]]"},
+		{view + " WHERE sequencename IN ('s', 't')", "[[a.s] [t] [s]]"},
+		{view + " WHERE schemaname = 'a'", "[[a.s]]"},
+		{view + "() v (sequence, sequencename, n) WHERE sequencename = 'a'", "[[a.s]]"},
+		{view + "() WITH ORDINALITY WHERE sequencename = 't' AND ordinality = 2", "[[t]]"},
+		{"ROWS FROM (" + view + "(), generate_series(1, 3)) WHERE sequencename = 't' AND generate_series = 2", "[[t]]"},
+	} {
+		c.expect("SELECT sequence FROM "+test[0], test[1])
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"seqd/engine"
+	"seqd/server/sql/builtin"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 )
@@ -13,6 +14,10 @@ import (
 // conditions that clients commonly send and that no lookup can evaluate. The conditions are still checked.
 func (pool *joinPool) restrictCatalogs() {
 	for _, it := range pool.items {
+		if src, ok := it.src.(*functionSource); ok && !it.outer {
+			pool.restrictOwnView(src)
+		}
+
 		src, ok := it.src.(*relationSource)
 		if !ok || it.outer {
 			continue
@@ -31,6 +36,29 @@ func (pool *joinPool) restrictCatalogs() {
 		src.rel = rel
 		if rel.prefix != "" || rel.ofExtensions {
 			it.size = min(it.size, fewValues)
+		}
+	}
+}
+
+// restrictOwnView passes the name in a condition on sequencename to seqd.suspended_sequences, which otherwise checks
+// every sequence. If the FROM item numbers its rows or pairs them with those of another function, it needs all rows.
+func (pool *joinPool) restrictOwnView(src *functionSource) {
+	fn := &src.funcs[0]
+	if len(src.funcs) > 1 || src.ordinality || fn.call == nil || fn.call.user != nil ||
+		!builtin.IsOwnView(fn.call.Fn.Schema, fn.call.Fn.Name) {
+		return
+	}
+
+	slot := fn.slot + slices.IndexFunc(fn.call.Out, func(c builtin.OutArg) bool { return c.Name == "sequencename" })
+	for _, c := range pool.conds {
+		pool.p.step()
+		function, column, names := comparedWithConstants(c)
+		equality := function == "nameeq" || function == "nameeqtext"
+		if equality && len(names) == 1 && column.level == 0 && column.slot == slot {
+			fn.call = copyCall(fn.call)
+			fn.call.SequenceName = names[0].Text()
+			fn.e = fn.call
+			return
 		}
 	}
 }
