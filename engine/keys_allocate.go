@@ -141,17 +141,27 @@ func (s *Store) allocatable(id SequenceID) (*Sequence, *sqlstate.Error) {
 	return seq, nil
 }
 
-// prefetchKeys prepares the CPU cache for the leading calls that each use one key.
+// prefetchKeys prepares the CPU cache for the leading calls that each use one key. If all of them have a request ID, it
+// includes those.
 func prefetchKeys(set *counters.Set, calls []KeyCall) {
 	keys := make([]string, 0, counters.PrefetchGroup)
+	requests := make([]string, 0, counters.PrefetchGroup)
 	for i := range min(len(calls), cap(keys)) {
 		if len(calls[i].Keys) != 1 {
 			break
 		}
+
 		keys = append(keys, calls[i].Keys[0])
+		if calls[i].Idempotent {
+			requests = append(requests, calls[i].Request)
+		}
 	}
 
-	set.Prefetch(keys)
+	if len(requests) < len(keys) {
+		requests = nil
+	}
+
+	set.Prefetch(keys, requests)
 }
 
 // keyedSequence returns a sequence, and an error if it does not exist or cannot have keys. The database may be nil.

@@ -2,8 +2,11 @@ package counters
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -85,5 +88,50 @@ func BenchmarkRequests(b *testing.B) {
 			b.ReportMetric((liveHeap()-before)/float64(b.N), "B/request")
 			b.ReportMetric(float64(s.Bytes())/float64(b.N), "charged-B/request")
 		})
+	}
+}
+
+// BenchmarkLoad stores three million random names in arrays, as keys and as requests. Only the first two kinds of names
+// can be packed.
+func BenchmarkLoad(b *testing.B) {
+	const count, batch = 3_000_000, 4000
+
+	for _, kind := range []struct {
+		name string
+		of   func(uuid string) string
+	}{
+		{"UUID", func(uuid string) string { return uuid }},
+		{"prefix", func(uuid string) string { return "order:" + uuid }},
+		{"uppercase", strings.ToUpper},
+		{"own prefix", func(uuid string) string { return uuid[30:] + uuid }},
+		{"short", func(uuid string) string { return uuid[24:] }},
+	} {
+		for _, as := range []string{"keys", "requests"} {
+			b.Run(kind.name+"/"+as, func(b *testing.B) {
+				rng := rand.New(rand.NewPCG(1, 1))
+				names := make([]string, batch)
+				keys, requests := names, []string(nil)
+				if as == "requests" {
+					keys, requests = slices.Repeat([]string{"acme/2026"}, batch), names
+				}
+
+				before := liveHeap()
+				s := &Set{}
+				var elapsed time.Duration
+				for range count / batch {
+					for i := range names {
+						names[i] = kind.of(randomUUID(rng))
+					}
+
+					began := time.Now()
+					_, _ = s.Allocate(rules, keys, requests)
+					elapsed += time.Since(began)
+				}
+
+				b.ReportMetric(float64(elapsed.Nanoseconds())/count, "ns/op")
+				b.ReportMetric((liveHeap()-before)/count, "B/name")
+				runtime.KeepAlive(s)
+			})
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package counters
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -83,6 +84,58 @@ func (m *model) requests() map[[2]string]int64 {
 	return all
 }
 
+// entry is an element of Node.Entries.
+type entry struct {
+	name  string
+	value int64
+}
+
+// entries returns what the encoding of the model must contain.
+func (m *model) entries() map[entry]bool {
+	all := map[entry]bool{}
+	for key, v := range m.keys {
+		all[entry{key, v}] = true
+	}
+	for q, v := range m.requests() {
+		all[entry{string([]byte{byte(len(q[0]))}) + q[0] + q[1], v}] = true
+	}
+
+	return all
+}
+
+// entriesOf decodes the leaves of an encoding without any code of the package.
+func entriesOf(s stored) map[entry]bool {
+	all := map[entry]bool{}
+	for _, n := range s.nodes {
+		for rest := n.Entries; len(rest) > 0; {
+			length, start := binary.Uvarint(rest)
+			end := start + int(length)
+			all[entry{string(rest[start:end]), int64(binary.LittleEndian.Uint64(rest[end:]))}] = true
+			rest = rest[end+8:]
+		}
+	}
+
+	return all
+}
+
+// bytes returns the memory that every release charges for the model.
+func (m *model) bytes() (total int64) {
+	if len(m.keys) == 0 {
+		return 0
+	}
+
+	for e := range m.entries() {
+		size := int64(len(e.name)) + 9
+		total += size + size/8 + 4
+	}
+
+	return 384 + total
+}
+
+func newModel() *model {
+	return &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
+}
+
 func (m *model) compare(t *testing.T, s *Set) {
 	t.Helper()
 
@@ -113,6 +166,13 @@ func (m *model) compare(t *testing.T, s *Set) {
 		t.Fatalf("RequestCursorOf omits %d requests", len(requests))
 	}
 
+	if got, want := entriesOf(encode(s)), m.entries(); !maps.Equal(got, want) {
+		t.Fatalf("the encoding has %d entries, which differ from the %d of the model", len(got), len(want))
+	}
+	if got, want := s.Bytes(), m.bytes(); got != want {
+		t.Fatalf("the set is charged %d bytes, want %d", got, want)
+	}
+
 	// The decoder rejects any shape other than the canonical one, and computes the usage from scratch.
 	back, err := encode(s).decode()
 	if err != nil || back[0].Usage() != s.Usage() || !reflect.DeepEqual(encode(back[0]), encode(s)) {
@@ -120,15 +180,23 @@ func (m *model) compare(t *testing.T, s *Set) {
 	}
 }
 
-// step applies one random operation to a set and its model.
-func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
+// names chooses a key, and a request that can belong to another key.
+type names func(rng *rand.Rand) (key string, request [2]string)
+
+func namesOfAnyLength(rng *rand.Rand) (key string, request [2]string) {
 	n := rng.IntN(1 + rng.IntN(1200))
-	key := strings.Repeat("k", n%5*n%250) + fmt.Sprint(n)
-	request := [2]string{key, strings.Repeat("r", rng.IntN(2)*200) + fmt.Sprint(rng.IntN(400))}
+	key = strings.Repeat("k", n%5*n%250) + fmt.Sprint(n)
+	request = [2]string{key, strings.Repeat("r", rng.IntN(2)*200) + fmt.Sprint(rng.IntN(400))}
 	if rng.IntN(2) == 0 {
 		request[0] = "" // a key with many requests
 	}
 
+	return key, request
+}
+
+// step applies one random operation to a set and its model.
+func step(t *testing.T, rng *rand.Rand, choose names, s *Set, m *model, deleting bool) {
+	key, request := choose(rng)
 	want, stored := m.newer[request]
 	if !stored {
 		want, stored = m.older[request]
@@ -147,9 +215,9 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 			m.keys[key] += 3
 		}
 
-	case x < 50 || (deleting && x < 900):
+	case x < 50 || (deleting && 500 <= x):
 		if x == 4 {
-			key = ""
+			key = request[0]
 		}
 
 		s.Delete(key)
@@ -159,7 +227,7 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 			maps.DeleteFunc(m.older, func(q [2]string, _ int64) bool { return q[0] == key })
 		}
 
-	case x < 80:
+	case x < 80 || (deleting && x < 400):
 		s.DeleteRequest(request[0], request[1])
 		delete(m.newer, request)
 		delete(m.older, request)
@@ -191,25 +259,50 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 	}
 }
 
-// TestAgainstMap grows and shrinks a set at random, and also checks that its earlier copies never change.
-func TestAgainstMap(t *testing.T) {
-	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 3)) {
-		t.Logf("seed %d", seed)
-		rng := rand.New(rand.NewPCG(seed, 1))
-		s := &Set{}
-		m := &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
-		copies := map[*Set]*model{}
-		for i := range 16000 {
-			step(t, rng, s, m, i/4000%2 == 1)
-			if i%1000 == 0 {
-				copies[s.Snapshot()] = m.clone()
-			}
+// growAndShrink changes a set at random and compares it with a map. It also checks that earlier copies of the set never
+// change, and returns them.
+func growAndShrink(t *testing.T, seed uint64, choose names) (copies []*Set) {
+	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 1))
+	s := &Set{}
+	m := newModel()
+	var models []*model
+	for i := 1; i <= 16000; i++ {
+		step(t, rng, choose, s, m, i/4000%2 == 1)
+		if i%1000 != 0 {
+			continue
 		}
 
-		copies[s] = m
-		for s, m := range copies {
-			m.compare(t, s)
+		copies = append(copies, s.Snapshot())
+		models = append(models, m.clone())
+		if rng.IntN(3) == 0 { // The node restarts.
+			s = mustDecode(t, encode(s))[0]
 		}
+	}
+
+	// Copies share nodes, in memory and in their common encoding.
+	for i, decoded := range mustDecode(t, encode(copies...)) {
+		models[i].compare(t, copies[i])
+		if !reflect.DeepEqual(encode(decoded), encode(copies[i])) {
+			t.Fatalf("copy %d has changed by being encoded with the others", i)
+		}
+	}
+
+	return copies
+}
+
+func mustDecode(t *testing.T, s stored) []*Set {
+	t.Helper()
+	sets, err := s.decode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sets
+}
+
+func TestAgainstMap(t *testing.T) {
+	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 3)) {
+		growAndShrink(t, seed, namesOfAnyLength)
 	}
 }
 

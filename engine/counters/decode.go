@@ -15,8 +15,9 @@ var (
 // Decoder builds sets from the output of one call to Encode. The sets share their equal subtrees in memory. The zero
 // value is ready to use.
 type Decoder struct {
-	nodes []decodedNode
-	valid map[placement]bool // the inner nodes that have been validated
+	nodes  []decodedNode
+	valid  map[placement]bool // the inner nodes that have been validated
+	prefix *string            // the prefix of the last packed leaf, which the next one probably shares
 }
 
 type decodedNode struct {
@@ -69,8 +70,13 @@ func (d *Decoder) Add(in Node) error {
 	}
 
 	if len(in.Entries) > 0 {
-		n.data = slices.Clone(in.Entries)
+		n.data = in.Entries
 		n.stride = strideOf(n.data)
+		if n.pack(d.prefix) {
+			d.prefix = n.prefix
+		} else {
+			n.data = slices.Clone(n.data)
+		}
 	}
 
 	d.nodes = append(d.nodes, n)
@@ -142,8 +148,7 @@ func checkLeaf(p placement) error {
 		return errShape
 	}
 
-	for i := 0; i < len(p.node.data); {
-		name, end := entryAt(p.node.data, i)
+	for name := range p.node.entries {
 		length := len(name) // of the key or the request ID
 		if p.trie.requests {
 			if length == 0 || length <= int(name[0]) {
@@ -158,8 +163,6 @@ func checkLeaf(p placement) error {
 		if p.trie.hash(name)>>(64-slotBits*p.depth) != p.path {
 			return errShape
 		}
-
-		i = end
 	}
 
 	return nil

@@ -83,8 +83,8 @@ func (e *encoder) node(n *node, skipped *skip) uint32 {
 		out.Children[i] = e.node(child, skipped)
 	}
 
-	if n.data != nil && n.skipped != skipped {
-		e.buffer = append(e.buffer[:0], n.data...)
+	if n.prefix != nil || (n.data != nil && n.skipped != skipped) {
+		e.buffer = n.appendUnpacked(e.buffer[:0])
 		skipped.applyTo(e.buffer, n.skipped)
 		out.Entries = e.buffer
 	}

@@ -3,35 +3,58 @@ package counters
 const (
 	// PrefetchGroup is the number of keys that are prefetched together. Their leaves fit in the CPU's L2 cache.
 	PrefetchGroup = 32
-	// prefetchLeast is the smallest number of stored keys for which prefetching is useful. Smaller sets stay cached.
+	// prefetchLeast is the smallest number of entries for which prefetching is useful. Smaller tries stay cached.
 	prefetchLeast = 1 << 14
 	cacheLine     = 64
 	// prefetchWhole is the size, in bytes, up to which loading a part of a leaf is cheaper than searching it.
 	prefetchWhole = 12 * cacheLine
 )
 
-// Prefetch loads the nodes and leaves of up to PrefetchGroup keys into the CPU cache. It has no other effect. The
-// result is meaningless, but without it, or with inlining, the compiler could remove the loads.
+// Prefetch loads the nodes and leaves of up to PrefetchGroup keys into the CPU cache. Unless requests is empty, it has
+// the request ID for each key, and those are loaded too. Prefetch has no other effect. The result is meaningless, but
+// without it, or with inlining, the compiler could remove the loads.
 //
 // In a large set, a lookup spends most of its time on a chain of cache misses. The chains of different keys are
 // independent, so Prefetch advances all of them one step at a time, which lets the CPU overlap the misses.
 //
 //go:noinline
-func (s *Set) Prefetch(keys []string) (sum byte) {
-	if len(keys) < 2 || s.Len() < prefetchLeast {
+func (s *Set) Prefetch(keys, requests []string) byte {
+	if len(keys) < 2 {
+		return 0
+	}
+
+	keys = keys[:min(len(keys), PrefetchGroup)]
+	sum := s.prefetchIn(&s.keys, keys, nil)
+	if len(requests) > 0 {
+		sum += s.prefetchIn(&s.newer, keys, requests) + s.prefetchIn(&s.older, keys, requests)
+	}
+
+	return sum
+}
+
+// prefetchIn is Prefetch for one table, which holds requests unless requests is nil.
+func (s *Set) prefetchIn(b *table, keys, requests []string) byte {
+	if b.count < prefetchLeast {
 		return 0
 	}
 
 	var (
 		hashes [PrefetchGroup]uint64
 		nodes  [PrefetchGroup]*node
-		buffer [MaxKey]byte
+		parts  [PrefetchGroup]leafPart
+		buffer [maxName]byte
 	)
 
-	t := s.trie(false)
-	group := nodes[:min(len(keys), PrefetchGroup)]
-	for i := range group {
-		group[i], hashes[i] = s.keys.root, t.hash(append(buffer[:0], keys[i]...))
+	t := s.trie(requests != nil)
+	group := nodes[:len(keys)]
+	for i, key := range keys {
+		name := append(buffer[:0], key...)
+		if t.requests {
+			name = requestName(buffer[:0], key, requests[i])
+		}
+
+		group[i] = b.root
+		hashes[i] = t.hash(name)
 	}
 
 	for depth, moved := 0, true; moved; depth++ {
@@ -44,19 +67,23 @@ func (s *Set) Prefetch(keys []string) (sum byte) {
 		}
 	}
 
-	return prefetchLeaves(group, keys)
-}
+	for i, n := range group {
+		if n == nil {
+			continue
+		}
 
-// prefetchLeaves loads the parts of leaves[i] that a search for keys[i] reads. A leaf can be nil.
-func prefetchLeaves(leaves []*node, keys []string) (sum byte) {
-	var all [PrefetchGroup]leafPart
-	parts := all[:len(leaves)]
-	for i, n := range leaves {
-		if n != nil {
-			parts[i] = leafPart{data: n.data, count: n.count, stride: n.stride}
+		// A request is usually new, and inserting it moves a large part of its leaf. A packed leaf is small.
+		parts[i] = leafPart{data: n.data, count: n.count}
+		if !t.requests && n.prefix == nil {
+			parts[i].stride = n.stride
 		}
 	}
 
+	return prefetchLeaves(parts[:len(keys)], keys)
+}
+
+// prefetchLeaves loads the entries of parts[i] that a search for keys[i] reads, or all if the part has no stride.
+func prefetchLeaves(parts []leafPart, keys []string) (sum byte) {
 	// Loads overlap only in a loop whose branches do not depend on them, so each step needs two loops.
 	for halved := true; halved; {
 		for i := range parts {

@@ -13,6 +13,8 @@
 // Copy-on-write: Set.Fork and Set.Snapshot take constant time. A set modifies only the nodes that it has created
 // since it was last copied.
 //
+// Compact names: a leaf whose names end in UUIDs holds them in binary. That is invisible outside the package.
+//
 // Requests belong to keys: every request's key exists, and deleting a key deletes its requests.
 //
 // Retention: a request is stored in the newer of two generations. The older generation is dropped when the newer one

@@ -140,11 +140,7 @@ func TestKeysOfEqualLength(t *testing.T) {
 
 			switch rng.IntN(200) {
 			case 0:
-				decoded, err := encode(s).decode()
-				if err != nil {
-					t.Fatal(err)
-				}
-				s = decoded[0]
+				s = mustDecode(t, encode(s))[0]
 			case 1, 2, 3, 4:
 				withStride += checkStrides(t, s.keys.root)
 				s = s.Fork()
