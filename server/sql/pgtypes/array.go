@@ -449,7 +449,7 @@ func (r *arrayReader) item() error {
 			if quoted {
 				return r.malformed("Unexpected array element.")
 			}
-			r.buf = meter.Append(r.m, r.buf, c)
+			r.copyRun()
 			end = len(r.buf)
 		}
 
@@ -461,7 +461,7 @@ func (r *arrayReader) item() error {
 
 func (r *arrayReader) quotedItem() error {
 	for r.off++; r.off < len(r.src); r.off++ {
-		switch c := r.src[r.off]; c {
+		switch r.src[r.off] {
 		case '"':
 			r.off++
 			return nil
@@ -472,11 +472,24 @@ func (r *arrayReader) quotedItem() error {
 			}
 			r.buf = meter.Append(r.m, r.buf, r.src[r.off])
 		default:
-			r.buf = meter.Append(r.m, r.buf, c)
+			r.copyRun()
 		}
 	}
 
 	return r.malformed("Unexpected end of input.")
+}
+
+// copyRun appends the current character to r.buf, and some of the following ones if they have no special meaning. It
+// leaves r.off at the last character that it has copied.
+func (r *arrayReader) copyRun() {
+	run := r.src[r.off:min(r.off+meter.ChunkSize, len(r.src))]
+	if i := strings.IndexAny(run[1:], `"\{},;`+spaces); i >= 0 {
+		run = run[:1+i]
+	}
+
+	r.m.Tick(len(run))
+	r.buf = append(meter.Reserve(r.m, r.buf, len(run)), run...)
+	r.off += len(run) - 1
 }
 
 func (r *arrayReader) store(text []byte, quoted bool) error {
