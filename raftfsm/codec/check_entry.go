@@ -2,9 +2,10 @@ package codec
 
 import (
 	"bytes"
-	"compress/flate"
 	"io"
 	"sync"
+
+	"github.com/klauspost/compress/flate"
 )
 
 // CheckEntry returns the error that DecodeEntry would return for an entry that is damaged or that a newer release
