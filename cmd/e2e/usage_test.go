@@ -14,6 +14,7 @@ import (
 type usage struct {
 	cpu                time.Duration
 	memory, peakMemory int64 // Resident memory.
+	ownMemory          int64 // Resident memory without mapped files, which the kernel can reclaim.
 }
 
 // usageOf returns the usage of a process. It returns zeros on systems other than Linux.
@@ -35,6 +36,7 @@ func usageOf(t testing.TB, pid int) usage {
 		cpu:        time.Duration(stat.CPUTime() * float64(time.Second)),
 		memory:     int64(status.VmRSS),
 		peakMemory: int64(status.VmHWM),
+		ownMemory:  int64(status.RssAnon),
 	}
 }
 

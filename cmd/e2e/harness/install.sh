@@ -3,6 +3,7 @@
 #
 #   install.sh postgres VERSION...   other major versions of PostgreSQL, which pgserver.Others finds
 #   install.sh clients               the pinned Python and Node.js clients and linters, which package clientenv finds
+#   install.sh valkey                the pinned Valkey, with which a benchmark compares seqd
 set -euo pipefail
 umask 022
 
@@ -57,8 +58,11 @@ clients)
   clients npm with_npm "${npm[@]}"
   clients linters conda "${linters[@]}"
   ;;
+valkey)
+  clients valkey conda valkey-server=9.1.0
+  ;;
 *)
-  echo "usage: $0 postgres VERSION... | clients" >&2
+  echo "usage: $0 postgres VERSION... | clients | valkey" >&2
   exit 2
   ;;
 esac

@@ -62,6 +62,17 @@ func TestStoredDataFits(t *testing.T) {
 	}
 }
 
+// docs/install.md says to add five times --key-memory to the gibibyte of a node. That must not cause a warning.
+func TestPlannedMemoryFits(t *testing.T) {
+	for _, keys := range []config.Bytes{64 << 20, 1 << 30, 100 << 30} {
+		cfg := *defaultMemoryOptions
+		cfg.KeyMemory = keys
+		if !storedDataFits(&cfg, 1<<30+5*int64(keys)) {
+			t.Errorf("%d MiB of key memory do not fit", keys>>20)
+		}
+	}
+}
+
 func TestMemoryBudgetIsDocumented(t *testing.T) {
 	const memory = 1 << 30
 	page, err := os.ReadFile("../../../server/sql/budget/doc.go")

@@ -18,6 +18,7 @@ const (
 	Asyncpg Env = "asyncpg" // Python with asyncpg
 	NPM     Env = "npm"     // The Node.js clients
 	Linters Env = "linters" // ruff and mypy
+	Valkey  Env = "valkey"  // The Valkey server, which only make valkey installs
 )
 
 // Python returns the interpreter of Main. It skips the test if the interpreter is not installed.
@@ -37,8 +38,13 @@ func Node(t testing.TB) (node, modules string) {
 func (e Env) Require(t testing.TB, file string) string {
 	t.Helper()
 	if !installed(e.Path(".")) {
-		testskip.Missing(t, testskip.Clients, fmt.Errorf("%s was not found (to install it, run: make clients)",
-			filepath.Join(string(e), file)))
+		target := "clients"
+		if e == Valkey {
+			target = "valkey"
+		}
+
+		testskip.Missing(t, testskip.Clients, fmt.Errorf("%s was not found (to install it, run: make %s)",
+			filepath.Join(string(e), file), target))
 	}
 	return e.Path(file)
 }
