@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -62,43 +63,51 @@ func upgradeWithKeys(t *testing.T, old string) {
 	change(0)
 }
 
-// compareSnapshots checks that all nodes write the same snapshot at the same log index, and charge the same key memory.
+// compareSnapshots checks that all nodes write the same keys to their snapshots, and charge the same memory for them.
 func compareSnapshots(t *testing.T, c *seqdserver.Cluster) {
 	t.Helper()
+	must.OK(t, c.AwaitApplied())
 
-	states := make([][]byte, len(c.Nodes))
-	sqltest.Eventually(t, "all nodes have a snapshot at the same index", func() bool {
-		must.OK(t, c.AwaitApplied())
-		indexes := map[uint64]bool{}
-		for i := range c.Nodes {
-			_, err := c.Command(i, "snapshot")
-			must.OK(t, err)
+	var records [][]byte
+	var charged []string
+	for i := range c.Nodes {
+		_, err := c.Command(i, "snapshot")
+		must.OK(t, err)
 
-			var index uint64
-			index, states[i] = newestSnapshot(t, c.DataDir(i))
-			indexes[index] = true
-		}
-
-		return len(indexes) == 1
-	})
-
-	charged := func(node int) string { return sqltest.Run(t, c.DSN(node), "SHOW seqd.key_memory_used").First() }
-	for i := 1; i < len(c.Nodes); i++ {
-		if !bytes.Equal(states[i], states[0]) {
-			t.Fatalf("the snapshot of %s (%d bytes) differs from the first (%d bytes)",
-				seqdserver.NodeID(i), len(states[i]), len(states[0]))
-		}
-		if got, want := charged(i), charged(0); got != want {
-			t.Fatalf("%s charges %s bytes of key memory, want %s", seqdserver.NodeID(i), got, want)
+		records = append(records, keyNodeRecords(newestSnapshot(t, c.DataDir(i))))
+		charged = append(charged, sqltest.Run(t, c.DSN(i), "SHOW seqd.key_memory_used").First())
+		if len(records[i]) < 100_000 || !bytes.Equal(records[i], records[0]) || charged[i] != charged[0] {
+			t.Fatalf("%s writes %d bytes of keys and charges %s; the first node writes %d and charges %s; equal: %v",
+				seqdserver.NodeID(i), len(records[i]), charged[i], len(records[0]), charged[0],
+				bytes.Equal(records[i], records[0]))
 		}
 	}
 }
 
-// newestSnapshot returns the log index and the contents of the newest snapshot in a data directory.
-func newestSnapshot(t *testing.T, dataDir string) (newest uint64, state []byte) {
+// keyNodeRecords returns the records of a snapshot that hold keys and request IDs, without decoding them. Other records
+// depend on the log index, which can advance between two snapshots.
+func keyNodeRecords(snapshot []byte) (records []byte) {
+	const header, tagKeyNode, tagEnd = len("seqdsnap") + 1, 17, 0xff
+
+	for rest := snapshot[header:]; rest[0] != tagEnd; {
+		length, size := binary.Uvarint(rest[1:])
+		end := 1 + size + int(length)
+		if rest[0] == tagKeyNode {
+			records = append(records, rest[:end]...)
+		}
+
+		rest = rest[end:]
+	}
+
+	return records
+}
+
+// newestSnapshot returns the contents of the newest snapshot in a data directory.
+func newestSnapshot(t *testing.T, dataDir string) (state []byte) {
 	files, err := filepath.Glob(filepath.Join(dataDir, "snapshots", "*[0-9]", "state.bin"))
 	must.OK(t, err)
 
+	var newest uint64
 	for _, file := range files {
 		var term, index uint64
 		_, err := fmt.Sscanf(filepath.Base(filepath.Dir(file)), "%d-%d-", &term, &index)
@@ -111,5 +120,5 @@ func newestSnapshot(t *testing.T, dataDir string) (newest uint64, state []byte) 
 		}
 	}
 
-	return newest, state
+	return state
 }
