@@ -5,6 +5,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/server/session/datarow"
 	"seqd/server/session/values"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
 )
@@ -26,7 +27,8 @@ func (s *Session) openSeries(p *portal, series *query.NextvalSeries) (query.Rows
 
 	if series.Result == query.PlainRows {
 		if oid, ok := series.Sequence(evaluator{s}, p.args); ok {
-			p.series = &seriesRows{session: s, oid: oid, count: count, left: count}
+			name := series.Name(evaluator{s}, p.args)
+			p.series = &seriesRows{session: s, oid: oid, name: name, count: count, left: count}
 			return p.series, nil
 		}
 	}
@@ -56,9 +58,23 @@ func rowsOfFetch(left uint64, limit uint32) uint64 {
 type seriesRows struct {
 	session *Session
 	oid     engine.OID
+	name    string // The name of the sequence if the statement passes it as text, otherwise "".
 	count   uint64 // Total number of rows.
 	left    uint64 // Number of rows not yet sent.
 	row     [1]pgtypes.Value
+}
+
+// allocate allocates between 1 and n values. PostgreSQL resolves a name of type text for each row, so the name can
+// refer to another sequence after a fetch.
+func (r *seriesRows) allocate(n uint64) (_ sequence.Block, err error) {
+	if r.name != "" {
+		r.oid, err = namespace.Relation(evaluator{r.session}, r.name)
+		if err != nil {
+			return sequence.Block{}, err
+		}
+	}
+
+	return r.session.nextvals(values.Plain, r.oid, n)
 }
 
 // Next implements query.Rows.
@@ -67,13 +83,13 @@ func (r *seriesRows) Next() ([]pgtypes.Value, error) {
 		return nil, nil
 	}
 
-	v, err := r.session.nextval(r.oid)
+	block, err := r.allocate(1)
 	if err != nil {
 		return nil, err
 	}
 
 	r.left--
-	r.row[0] = pgtypes.NewInt(v)
+	r.row[0] = pgtypes.NewInt(block.First)
 	return r.row[:], nil
 }
 
@@ -95,7 +111,7 @@ func (r *seriesRows) send(p *portal, limit uint32) (sent uint64, err error) {
 			slice.Step()
 		}
 
-		block, err := s.nextvals(values.Plain, r.oid, min(most-sent, seriesBatch))
+		block, err := r.allocate(min(most-sent, seriesBatch))
 		if err != nil {
 			return sent, s.clientError(err)
 		}

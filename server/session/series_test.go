@@ -146,6 +146,23 @@ var seriesScenarios = map[string]func(r seriesRun, f seriesForm){
 	},
 }
 
+// textSeries lists forms whose name has the type text. Unlike a regclass, it is resolved again after each change.
+var textSeries = []seriesForm{
+	{boundSeries, "s #", []uint32{pgtype.VarcharOID}},
+	{sql: "SELECT nextval('s'::text)::text FROM generate_series(1, #)"},
+}
+
+var changesOfName = []struct {
+	sql  string
+	want []string
+	code outcome
+}{
+	{sql: "CREATE SCHEMA front; CREATE SEQUENCE front.s START 50; SET search_path = front", want: numbers(50, 51)},
+	{sql: "ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s START 50", want: numbers(50, 51)},
+	{sql: "DROP SEQUENCE s; CREATE SEQUENCE s START 50", want: numbers(50, 51)},
+	{sql: "ALTER SEQUENCE s RENAME TO renamed", code: missing},
+}
+
 // unusualSeries lists statements whose errors or results would change if they took blocks carelessly. Afterward, next
 // is the next value of the sequence, which starts three values below the largest integer.
 var unusualSeries = []struct {
@@ -189,6 +206,18 @@ func checkSeries(t *testing.T, c *client, p *probe) {
 	for _, f := range seriesForms {
 		for name, scenario := range seriesScenarios {
 			run(fmt.Sprint(name, "/", f), func(r seriesRun) { scenario(r, f) })
+		}
+	}
+
+	for _, f := range textSeries {
+		for _, c := range changesOfName {
+			run(fmt.Sprint(c.sql, "/", f), func(r seriesRun) {
+				fetch := messages{&pgproto3.Execute{Portal: "p", MaxRows: 2}, &pgproto3.Sync{}}
+				r.exec("BEGIN")
+				r.check(append(f.bind("p", 9), fetch...), numbers(1, 2), "", 1)
+				r.exec(c.sql)
+				r.check(fetch, c.want, c.code, 0) // An uncommitted sequence needs no request.
+			})
 		}
 	}
 

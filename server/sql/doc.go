@@ -8,7 +8,7 @@
 //   - A prepared statement switches to a temporary sequence that is created later with the same name.
 //   - A sequence that a transaction has altered stays locked until the transaction ends, even after ROLLBACK TO
 //     SAVEPOINT.
-//   - SELECT nextval(name) FROM generate_series(…) looks a name of type text up once, not for each row.
+//   - SELECT nextval(name) FROM generate_series(…) resolves a name of type text once for up to 512 rows.
 //   - Two concurrent CREATE SEQUENCE IF NOT EXISTS both succeed.
 //   - REVOKE on a sequence takes effect at the next call, even in an open transaction.
 //   - Rows that are equal under ORDER BY can come in another order.

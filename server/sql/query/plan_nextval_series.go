@@ -110,6 +110,17 @@ func (n *NextvalSeries) Sequence(s Session, args []pgtypes.Value) (oid engine.OI
 	return knownSequence(s, n.sequence, args)
 }
 
+// Name returns the argument of nextval if that is a name of type text, and otherwise "".
+func (n *NextvalSeries) Name(s Session, args []pgtypes.Value) string {
+	name := nameIn(n.sequence)
+	if name == nil {
+		return ""
+	}
+
+	v, _ := fixedValue(s, name, args)
+	return v.Text()
+}
+
 // Count returns the number of rows in the series. ok is false if an argument cannot be computed, or generate_series
 // rejects it. Running the plan then reports the error.
 func (n *NextvalSeries) Count(s Session, args []pgtypes.Value) (count uint64, ok bool) {
