@@ -104,6 +104,7 @@ func BenchmarkLoad(b *testing.B) {
 		{"prefix", func(uuid string) string { return "order:" + uuid }},
 		{"uppercase", strings.ToUpper},
 		{"own prefix", func(uuid string) string { return uuid[30:] + uuid }},
+		{"long", func(uuid string) string { return uuid + strings.Repeat("x", 100) }},
 		{"short", func(uuid string) string { return uuid[24:] }},
 	} {
 		for _, as := range []string{"keys", "requests"} {
@@ -118,7 +119,11 @@ func BenchmarkLoad(b *testing.B) {
 				before := liveHeap()
 				s := &Set{}
 				var elapsed time.Duration
-				for range count / batch {
+				for n := range count / batch {
+					if n == count/batch/2 {
+						s.Tick(1) // From now on, each request is also searched for in the older generation.
+					}
+
 					for i := range names {
 						names[i] = kind.of(randomUUID(rng))
 					}

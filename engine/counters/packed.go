@@ -54,6 +54,17 @@ func packName(id *[uuidSize]byte, prefix string, name []byte) bool {
 	return hasPrefix && parseUUID(id, name[len(prefix):])
 }
 
+// endsInUUID reports whether a key or a request ID could be part of a packed leaf.
+func endsInUUID(s string) bool {
+	start := len(s) - len(blankUUID)
+	if start < 0 {
+		return false
+	}
+
+	var id [uuidSize]byte
+	return parseUUID(&id, []byte(s[start:]))
+}
+
 // parseUUID stores a UUID in id, and reports whether its text is in lowercase and well formed. The length of the text
 // must be right.
 func parseUUID(id *[uuidSize]byte, text []byte) bool {

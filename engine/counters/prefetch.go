@@ -11,8 +11,9 @@ const (
 )
 
 // Prefetch loads the nodes and leaves of up to PrefetchGroup keys into the CPU cache. Unless requests is empty, it has
-// the request ID for each key, and those are loaded too. Prefetch has no other effect. The result is meaningless, but
-// without it, or with inlining, the compiler could remove the loads.
+// the request ID for each key. Those are loaded too if they are packed, because larger leaves would cost more time than
+// they save. Prefetch has no other effect. The result is meaningless, but without it, or with inlining, the compiler
+// could remove the loads.
 //
 // In a large set, a lookup spends most of its time on a chain of cache misses. The chains of different keys are
 // independent, so Prefetch advances all of them one step at a time, which lets the CPU overlap the misses.
@@ -25,7 +26,7 @@ func (s *Set) Prefetch(keys, requests []string) byte {
 
 	keys = keys[:min(len(keys), PrefetchGroup)]
 	sum := s.prefetchIn(&s.keys, keys, nil)
-	if len(requests) > 0 {
+	if len(requests) > 0 && endsInUUID(requests[0]) {
 		sum += s.prefetchIn(&s.newer, keys, requests) + s.prefetchIn(&s.older, keys, requests)
 	}
 
@@ -68,14 +69,12 @@ func (s *Set) prefetchIn(b *table, keys, requests []string) byte {
 	}
 
 	for i, n := range group {
-		if n == nil {
-			continue
-		}
-
-		// A request is usually new, and inserting it moves a large part of its leaf. A packed leaf is small.
-		parts[i] = leafPart{data: n.data, count: n.count}
-		if !t.requests && n.prefix == nil {
-			parts[i].stride = n.stride
+		switch {
+		case n == nil:
+		case n.prefix != nil: // A packed leaf is small enough to be loaded whole.
+			parts[i] = leafPart{data: n.data, count: n.count}
+		case !t.requests:
+			parts[i] = leafPart{data: n.data, count: n.count, stride: n.stride}
 		}
 	}
 
