@@ -482,15 +482,24 @@ func (r *arrayReader) quotedItem() error {
 // copyRun appends the current character to r.buf, and some of the following ones if they have no special meaning. It
 // leaves r.off at the last character that it has copied.
 func (r *arrayReader) copyRun() {
-	run := r.src[r.off:min(r.off+meter.ChunkSize, len(r.src))]
-	if i := strings.IndexAny(run[1:], `"\{},;`+spaces); i >= 0 {
-		run = run[:1+i]
+	rest := r.src[r.off:min(r.off+meter.ChunkSize, len(r.src))]
+	n := 1
+	for n < len(rest) && !endsRun[rest[n]] {
+		n++
 	}
 
-	r.m.Tick(len(run))
-	r.buf = append(meter.Reserve(r.m, r.buf, len(run)), run...)
-	r.off += len(run) - 1
+	r.m.Tick(n)
+	r.buf = append(meter.Reserve(r.m, r.buf, n), rest[:n]...)
+	r.off += n - 1
 }
+
+// endsRun marks the characters that can have a special meaning in an array literal.
+var endsRun = func() (marked [256]bool) {
+	for _, c := range []byte(`"\{},;` + spaces) {
+		marked[c] = true
+	}
+	return marked
+}()
 
 func (r *arrayReader) store(text []byte, quoted bool) error {
 	mark := r.m.Mark()
