@@ -53,6 +53,13 @@ func (f *FSM) Counters(id engine.SequenceID) *counters.Set {
 	return f.store.Counters(id)
 }
 
+// ScanKeys calls engine.Store.ScanKeys. No entry is applied meanwhile, so visit must not block.
+func (f *FSM) ScanKeys(id engine.SequenceID, position uint64, visit func(last int64)) (next uint64) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.store.ScanKeys(id, position, visit)
+}
+
 // KeyUsage returns the size of the keys and requests of all databases.
 func (f *FSM) KeyUsage() counters.Usage {
 	f.mu.RLock()

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,7 +34,7 @@ type requestStore interface {
 // BenchmarkRequestIDs prints the figures for "Ten million request IDs" in docs/benchmarks.md. The servers take turns,
 // and store the same IDs.
 func BenchmarkRequestIDs(b *testing.B) {
-	const batch = 4000
+	const batch, turns = 4000, 5
 	program := clientenv.Valkey.Require(b, "bin/valkey-server")
 
 	for _, count := range []int{1_000_000, 10_000_000} {
@@ -54,22 +55,25 @@ func BenchmarkRequestIDs(b *testing.B) {
 				return fmt.Sprintf(format, high>>32, uint16(high>>16), uint16(high), low>>48, low&(1<<48-1))
 			}
 
-			ids := make([]string, batch)
-			for done := 0; done < count; done += batch {
+			// Memory peaks when IDs arrive during a snapshot, so a turn must be long.
+			ids := make([]string, count/turns)
+			for done := 0; done < count; done += len(ids) {
 				for _, s := range servers {
 					for i := range ids {
 						ids[i] = id(s.format, done+i+1)
 					}
-					s.store(ids)
+					for part := range slices.Chunk(ids, batch) {
+						s.store(part)
+					}
 				}
 			}
 
-			fmt.Println("\n| | Peak memory, MB | Settled memory, MB | CPU to store them, s | Restart, s |")
-			fmt.Println("|---|--:|--:|--:|--:|")
 			for _, s := range servers {
 				s.awaitIdle()
 			}
 
+			fmt.Println("\n| | Peak memory, MB | Settled memory, MB | CPU to store them, s | Restart, s |")
+			fmt.Println("|---|--:|--:|--:|--:|")
 			for _, s := range servers {
 				used := usageOf(b, s.pid())
 				began := time.Now()
@@ -115,7 +119,7 @@ func (s *seqdStore) lookUp(id string) int {
 }
 
 // awaitIdle gives the server time to finish a snapshot, and to return unused memory afterward.
-func (s *seqdStore) awaitIdle() { time.Sleep(15 * time.Second) }
+func (s *seqdStore) awaitIdle() { time.Sleep(10 * time.Second) }
 
 func (s *seqdStore) restart() {
 	must.OK(s.b, s.server.Kill9())

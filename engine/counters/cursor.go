@@ -1,5 +1,7 @@
 package counters
 
+import "math"
+
 // Cursor reads the keys or the requests of a Set one at a time, in no particular order. It can be abandoned at any
 // point. Its memory does not depend on the size of the set. The set must not be modified.
 type Cursor struct {
@@ -64,4 +66,42 @@ func (c *Cursor) add(name []byte, v int64) bool {
 	}
 
 	return true
+}
+
+// scanPart is the largest number of keys that one call of ScanKeys reads.
+const scanPart = 2048
+
+// ScanKeys passes the last values of some keys to visit, and returns the position at which the scan continues. A scan
+// begins and ends at position 0. The set can be modified between two calls, so a scan needs no copy, which would make
+// the set copy every leaf at its next change. A key that exists during the whole scan is visited at least once.
+func (s *Set) ScanKeys(position uint64, visit func(last int64)) (next uint64) {
+	if s == nil {
+		return 0
+	}
+
+	// The position is a hash, and each call reads the subtree around it.
+	n := s.keys.root
+	depth := 0
+	for ; n != nil && n.data == nil && n.count > scanPart; depth++ {
+		n = n.children[slot(position, depth)]
+	}
+
+	s.visitValues(n, visit)
+	return (position | math.MaxUint64>>(slotBits*depth)) + 1
+}
+
+// visitValues passes the last value of each key in a subtree to visit. It does not unpack their names.
+func (s *Set) visitValues(n *node, visit func(last int64)) {
+	if n == nil {
+		return
+	}
+
+	for _, child := range n.children {
+		s.visitValues(child, visit)
+	}
+
+	for end := 0; end < len(n.data); {
+		_, end = entryAt(n.data, end)
+		visit(s.skipped.since(n.skipped, valueAt(n.data, end)))
+	}
 }

@@ -3,6 +3,7 @@ package counters
 import (
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"testing"
 
 	"seqd/engine/sequence"
@@ -55,5 +56,57 @@ func TestCursorsMatchLookups(t *testing.T) {
 	compare(s.RequestCursor(), 2000)
 	for key, count := range map[string]int{"0": 1000, "1": 1, "2": 0} {
 		compare(s.RequestCursorOf(key), count)
+	}
+}
+
+// TestScanKeys scans a set that grows or shrinks meanwhile. The keys that stay have skipped to the values from 6.
+func TestScanKeys(t *testing.T) {
+	const n, others = 3 * scanPart, 20 * scanPart
+
+	for _, growing := range []bool{true, false} {
+		rng := rand.New(rand.NewPCG(1, 1))
+		s := &Set{}
+		for v := range int64(n) {
+			s.Load(rules, randomUUID(rng), v+1)
+		}
+
+		new(Skipper).Skip(s, ascending, 5)
+
+		changed := 0
+		change := func(count int, add bool) {
+			for ; count > 0; count-- {
+				if add {
+					s.Load(rules, key(changed%others), 2*n)
+				} else {
+					s.Delete(key(changed % others))
+				}
+				changed++
+			}
+		}
+
+		if !growing {
+			change(others, true)
+		}
+
+		seen := map[int64]bool{}
+		for position, done := uint64(0), false; !done; done = position == 0 {
+			visited := 0
+			owner := s.owner
+			position = s.ScanKeys(position, func(last int64) {
+				seen[last] = true
+				visited++
+			})
+			if visited > scanPart || s.owner != owner {
+				t.Fatalf("a call read %d keys; it shared the set's nodes: %v", visited, s.owner != owner)
+			}
+
+			change(others/8, growing)
+		}
+
+		for v := range int64(n) {
+			if !seen[v+6] {
+				t.Fatalf("growing: %v; the scan missed the value %d", growing, v+6)
+			}
+		}
 	}
 }

@@ -54,7 +54,7 @@ func packName(id *[uuidSize]byte, prefix string, name []byte) bool {
 	return hasPrefix && parseUUID(id, name[len(prefix):])
 }
 
-// endsInUUID reports whether a key or a request ID could be part of a packed leaf.
+// endsInUUID reports whether a request ID could be part of a packed leaf.
 func endsInUUID(s string) bool {
 	start := len(s) - len(blankUUID)
 	if start < 0 {

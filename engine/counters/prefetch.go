@@ -26,7 +26,7 @@ func (s *Set) Prefetch(keys, requests []string) byte {
 
 	keys = keys[:min(len(keys), PrefetchGroup)]
 	sum := s.prefetchIn(&s.keys, keys, nil)
-	if len(requests) > 0 && endsInUUID(requests[0]) {
+	if len(requests) > 0 && endsInUUID(requests[0]) { // The first request ID stands for the group.
 		sum += s.prefetchIn(&s.newer, keys, requests) + s.prefetchIn(&s.older, keys, requests)
 	}
 

@@ -99,12 +99,10 @@ func (s *Set) CountExhausted(p sequence.Params) (n int64) {
 		return 0
 	}
 
-	t := s.trie(false)
-	t.all(s.keys.root, func(_ []byte, v int64) bool {
-		if exhausted(p, position(p, v)) {
+	s.visitValues(s.keys.root, func(last int64) {
+		if exhausted(p, position(p, last)) {
 			n++
 		}
-		return true
 	})
 
 	return n

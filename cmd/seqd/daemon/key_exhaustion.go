@@ -10,7 +10,6 @@ import (
 
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/engine"
-	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/protocol/oneproc"
 	"seqd/server/sql/parser"
@@ -26,7 +25,7 @@ const (
 // keySource provides the keys of a node.
 type keySource interface {
 	KeyOverview() *engine.KeyOverview
-	Counters(id engine.SequenceID) *counters.Set
+	ScanKeys(id engine.SequenceID, position uint64, visit func(last int64)) (next uint64)
 	Serving() bool
 	CaughtUp() bool
 }
@@ -72,7 +71,7 @@ func (k *keyMonitor) scan(work *oneproc.Background) {
 		}
 
 		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
-		last, found := furthestKey(k.source.Counters(id), seq.Params.Increment > 0, work)
+		last, found := k.furthestKey(id, seq.Params.Increment > 0, work)
 		if room := db.RoomOf(seq, sequence.State{LastValue: last, IsCalled: true}); found && room.Ends {
 			schema, _ := db.SchemaByOID(seq.Schema)
 			levels = append(levels, keyLevel{
@@ -109,20 +108,23 @@ func (k *keyMonitor) known() []keyLevel {
 }
 
 // furthestKey returns the last value of the key that has advanced furthest.
-func furthestKey(set *counters.Set, ascending bool, work *oneproc.Background) (last int64, found bool) {
-	n := 0
-	for _, v := range set.All {
-		n++
-		if n%256 == 1 { // Reading a key is faster than reading the clock.
-			work.Step()
-		}
+func (k *keyMonitor) furthestKey(
+	id engine.SequenceID, ascending bool, work *oneproc.Background,
+) (last int64, found bool) {
+	visit := func(v int64) {
 		if !found || (v > last) == ascending {
 			last = v
 			found = true
 		}
 	}
 
-	return last, found
+	for position := uint64(0); ; {
+		work.Step()
+		position = k.source.ScanKeys(id, position, visit)
+		if position == 0 {
+			return last, found
+		}
+	}
 }
 
 // warn logs a warning for each sequence with a nearly exhausted key, and again whenever the number of remaining values

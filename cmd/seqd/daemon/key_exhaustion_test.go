@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"seqd/engine"
-	"seqd/engine/counters"
 )
 
 // countedKeys counts how often the keys of a sequence are read.
@@ -17,9 +16,9 @@ type countedKeys struct {
 	reads int
 }
 
-func (c *countedKeys) Counters(id engine.SequenceID) *counters.Set {
+func (c *countedKeys) ScanKeys(id engine.SequenceID, position uint64, visit func(int64)) uint64 {
 	c.reads++
-	return c.keySource.Counters(id)
+	return c.keySource.ScanKeys(id, position, visit)
 }
 
 func TestKeyMonitor(t *testing.T) {
