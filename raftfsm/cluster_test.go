@@ -158,7 +158,7 @@ func TestLeaseAndMembersAreReplicated(t *testing.T) {
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "c"}}})
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: a}})
 	before := capture(t, s.f)
-	want := persist(t, before)
+	want := persist(t, capture(t, s.f))
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "c"}, Gone: true}})
 	b.Address = "x:3"
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: b}})

@@ -28,6 +28,9 @@ type Header struct {
 //
 // Equal subtrees of different sets are written once. They are recognized by their contents, so the output does not
 // depend on which nodes the sets share in memory.
+//
+// Under load, a set copies nearly all of its nodes while its snapshot is written. For a single set, Encode therefore
+// keeps no reference to a node that it has written, so that the garbage collector can free the original.
 func Encode(sets []*Set, write func(Node)) []Header {
 	e := &encoder{write: write}
 	if len(sets) > 1 { // a single set has nothing to share, and the maps would only take time
@@ -35,21 +38,39 @@ func Encode(sets []*Set, write func(Node)) []Header {
 		e.written = map[content]uint32{}
 	}
 
-	headers := make([]Header, len(sets))
+	copies := make([]Set, len(sets))
 	for i, s := range sets {
+		copies[i] = *s
+	}
+
+	return e.consume(copies)
+}
+
+// consume writes sets, and removes their nodes from them.
+func (e *encoder) consume(sets []Set) []Header {
+	headers := make([]Header, len(sets))
+	for i := range sets {
+		s := &sets[i]
 		headers[i] = Header{
 			Seed:      s.seed,
 			Age:       s.age,
 			Suspended: s.suspended,
 			Stale:     s.stale,
 			Offset:    s.offset,
-			Keys:      e.node(s.keys.root, s.skipped),
-			Newer:     e.node(s.newer.root, nil),
-			Older:     e.node(s.older.root, nil),
+			Keys:      e.node(take(&s.keys.root), s.skipped),
+			Newer:     e.node(take(&s.newer.root), nil),
+			Older:     e.node(take(&s.older.root), nil),
 		}
 	}
 
 	return headers
+}
+
+// take returns a pointer, and clears the variable that holds it.
+func take(link **node) *node {
+	n := *link
+	*link = nil
+	return n
 }
 
 type encoder struct {
@@ -78,15 +99,21 @@ func (e *encoder) node(n *node, skipped *skip) uint32 {
 		return number
 	}
 
-	out := Node{Entries: n.data}
-	for i, child := range n.children {
-		out.Children[i] = e.node(child, skipped)
+	var visiting visit
+	if e.visited != nil {
+		visiting = visit{n, skipped}
 	}
 
+	out := Node{Entries: n.data}
 	if n.prefix != nil || (n.data != nil && n.skipped != skipped) {
 		e.buffer = n.appendUnpacked(e.buffer[:0])
 		skipped.applyTo(e.buffer, n.skipped)
 		out.Entries = e.buffer
+	}
+
+	children := n.children // n must not be used after this line, because it refers to all nodes below it.
+	for i := range children {
+		out.Children[i] = e.node(take(&children[i]), skipped)
 	}
 
 	if e.written == nil {
@@ -98,7 +125,7 @@ func (e *encoder) node(n *node, skipped *skip) uint32 {
 		e.written[c] = e.add(out)
 	}
 
-	e.visited[visit{n, skipped}] = e.written[c]
+	e.visited[visiting] = e.written[c]
 	return e.written[c]
 }
 
