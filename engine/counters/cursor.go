@@ -101,7 +101,7 @@ func (s *Set) visitValues(n *node, visit func(last int64)) {
 	}
 
 	for end := 0; end < len(n.data); {
-		_, end = entryAt(n.data, end)
+		_, end = n.entryAt(end)
 		visit(s.skipped.since(n.skipped, valueAt(n.data, end)))
 	}
 }

@@ -59,7 +59,8 @@ func TestCursorsMatchLookups(t *testing.T) {
 	}
 }
 
-// TestScanKeys scans a set that grows or shrinks meanwhile. The keys that stay have skipped to the values from 6.
+// TestScanKeys scans a set that grows or shrinks meanwhile. The keys that stay have the values 6 to n+5, because
+// of a skip.
 func TestScanKeys(t *testing.T) {
 	const n, others = 3 * scanPart, 20 * scanPart
 

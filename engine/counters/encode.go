@@ -107,7 +107,7 @@ func (e *encoder) node(n *node, skipped *skip) uint32 {
 	out := Node{Entries: n.data}
 	if n.prefix != nil || (n.data != nil && n.skipped != skipped) {
 		e.buffer = n.appendUnpacked(e.buffer[:0])
-		skipped.applyTo(e.buffer, n.skipped)
+		skipped.applyTo(&node{data: e.buffer, skipped: n.skipped})
 		out.Entries = e.buffer
 	}
 

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"sort"
 )
 
 // Many keys and request IDs end in a UUID. If all names in a leaf consist of one prefix and a lowercase UUID, the leaf
-// can be packed: it holds the prefix once, and the 16 bytes of each UUID in place of the name. Those bytes sort like
-// the names, so a packed leaf is searched and modified like any other.
+// can be packed: it holds the prefix once, and each entry has the 16 bytes of its UUID in place of the name and its
+// length. Those bytes sort like the names.
 //
 // Invariant: packing exists only in memory. It affects neither the shape of a trie, nor its encoding, nor its Usage, so
 // nodes need not agree on which leaves are packed.
@@ -16,7 +17,7 @@ import (
 const (
 	blankUUID    = "00000000-0000-0000-0000-000000000000"
 	uuidSize     = 16
-	packedStride = 1 + uuidSize + valueSize
+	packedStride = uuidSize + valueSize
 )
 
 // eachByte repeats a byte eight times when multiplied by it.
@@ -92,6 +93,24 @@ func unpackName(name, id []byte) {
 	}
 }
 
+func appendPacked(b []byte, id *[uuidSize]byte, v int64) []byte {
+	return binary.LittleEndian.AppendUint64(append(b, id[:]...), uint64(v))
+}
+
+// entryAt is like the function entryAt, but also accepts a packed leaf, for which it returns the UUID as the name.
+func (n *node) entryAt(i int) (stored []byte, end int) {
+	if n.prefix != nil {
+		return n.data[i : i+uuidSize], i + packedStride
+	}
+	return entryAt(n.data, i)
+}
+
+// searchPacked returns the place of a UUID in a packed leaf.
+func (n *node) searchPacked(id *[uuidSize]byte) place {
+	i, found := sort.Find(n.count, func(i int) int { return bytes.Compare(id[:], n.data[i*packedStride:][:uuidSize]) })
+	return place{start: i * packedStride, found: found}
+}
+
 // entries yields the full name of each entry in a leaf, and the offset at which the entry ends. A name is valid only
 // until the next one. An inner node has no entries.
 func (n *node) entries(yield func(name []byte, end int) bool) {
@@ -101,7 +120,7 @@ func (n *node) entries(yield func(name []byte, end int) bool) {
 	}
 
 	for i := 0; i < len(n.data); {
-		name, end := entryAt(n.data, i)
+		name, end := n.entryAt(i)
 		if full != nil {
 			unpackName(full, name)
 			name = full
@@ -157,7 +176,7 @@ func (n *node) pack(prefix *string) bool {
 		if !parseUUID(&id, name[length:]) {
 			return false
 		}
-		packed = appendEntry(packed, id[:], valueAt(n.data, end))
+		packed = appendPacked(packed, &id, valueAt(n.data, end))
 	}
 
 	if prefix == nil || *prefix != string(first[:length]) {

@@ -25,12 +25,14 @@ func (k *skip) since(done *skip, v int64) int64 {
 	return sequence.Skip(k.params, at, k.steps).LastValue
 }
 
-// applyTo applies the skips after done to all entries of a leaf.
-func (k *skip) applyTo(data []byte, done *skip) {
-	for i := 0; i < len(data); {
-		_, i = entryAt(data, i)
-		setValueAt(data, i, k.since(done, valueAt(data, i)))
+// applyTo makes all values of a leaf include the skips up to k.
+func (k *skip) applyTo(leaf *node) {
+	for i := 0; i < len(leaf.data); {
+		_, i = leaf.entryAt(i)
+		setValueAt(leaf.data, i, k.since(leaf.skipped, valueAt(leaf.data, i)))
 	}
+
+	leaf.skipped = k
 }
 
 // Skipper advances the keys of many sets. Sets that share nodes in memory and are advanced by the same Skipper can

@@ -101,7 +101,7 @@ func checkStrides(t *testing.T, n *node) (leaves int) {
 	}
 
 	for i := range n.count {
-		if _, end := entryAt(n.data, i*n.stride); end != (i+1)*n.stride {
+		if _, end := n.entryAt(i * n.stride); end != (i+1)*n.stride {
 			t.Fatalf("entry %d of a leaf with the stride %d ends at %d", i, n.stride, end)
 		}
 	}
