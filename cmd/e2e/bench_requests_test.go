@@ -55,7 +55,7 @@ func BenchmarkRequestIDs(b *testing.B) {
 				return fmt.Sprintf(format, high>>32, uint16(high>>16), uint16(high), low>>48, low&(1<<48-1))
 			}
 
-			// Memory peaks when IDs arrive during a snapshot, so a turn must be long.
+			// Memory peaks when IDs arrive during a snapshot, so each turn must be long enough to overlap one.
 			ids := make([]string, count/turns)
 			for done := 0; done < count; done += len(ids) {
 				for _, s := range servers {
