@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -23,6 +24,16 @@ case $?:$report in
 *"nothing listens"* | *"could not get the status"*) pg_isready || exit 1 ;;
 *) echo "$report"; exit 1 ;;
 esac`
+
+func writeImage(w io.Writer, r *release, b binary) (name string, err error) {
+	files, err := imageFiles(b.architecture, b.program)
+	if err != nil {
+		return "", err
+	}
+
+	name = fmt.Sprintf("seqd-%s-image-%s.tar", r.version, b.architecture)
+	return name, artifact.WriteImage(w, r.image(b.architecture, files))
+}
 
 // image returns a container image with the given files. Kubernetes replaces pods only if the image's name changes, so
 // the version is one of its tags.

@@ -12,10 +12,30 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"seqd/cmd/packaging/artifact"
 )
 
 // thirdPartyFile is the name of the file that holds the licenses of the code that is linked into seqd.
 const thirdPartyFile = "THIRD-PARTY-LICENSES"
+
+// licenseFiles returns seqd's own license, and thirdPartyFile for the given executables.
+func licenseFiles(programs ...[]byte) ([]artifact.File, error) {
+	own, err := readDocument(os.DirFS("."), "LICENSE")
+	if err != nil {
+		return nil, err
+	}
+
+	others, err := thirdPartyLicenses(programs...)
+	if err != nil {
+		return nil, err
+	}
+
+	return []artifact.File{
+		{Path: "LICENSE", Mode: 0o644, Body: own},
+		{Path: thirdPartyFile, Mode: 0o644, Body: others},
+	}, nil
+}
 
 // thirdPartyLicenses returns the license texts of Go's standard library and of every module that is linked into
 // the given executables.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,14 +32,16 @@ func selectTargets(kinds, platforms string, extra []string) ([]target, error) {
 
 	var targets []target
 	for _, platform := range splitList(platforms) {
+		if slices.ContainsFunc(targets, func(t target) bool { return t.platform == platform }) {
+			continue
+		}
 		if !slices.Contains(strings.Fields(known), platform) {
 			return nil, fmt.Errorf("-platforms: unknown platform %q; use GOOS/GOARCH, as in %s", platform, allPlatforms)
 		}
 
 		t := target{platform: platform}
 		for _, p := range products {
-			available := p.kind == "tar" || strings.HasPrefix(platform, "linux/")
-			if available && slices.Contains(splitList(kinds), p.kind) {
+			if p.supports(platform) && slices.Contains(splitList(kinds), p.kind) {
 				t.products = append(t.products, p)
 			}
 		}
@@ -51,7 +52,9 @@ func selectTargets(kinds, platforms string, extra []string) ([]target, error) {
 	}
 
 	if len(targets) == 0 {
-		return nil, errors.New("-only and -platforms select no package; for systems other than Linux, the only kind is tar")
+		return nil, fmt.Errorf(
+			"-only and -platforms select no package; deb, rpm and image need Linux, and wheel and npm one of %s",
+			allPlatforms)
 	}
 
 	return targets, nil
@@ -59,7 +62,7 @@ func selectTargets(kinds, platforms string, extra []string) ([]target, error) {
 
 // allKinds and allPlatforms are the defaults of -only and -platforms.
 const (
-	allKinds     = "deb,rpm,image,tar"
+	allKinds     = "deb,rpm,image,tar,wheel,npm"
 	allPlatforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64"
 )
 

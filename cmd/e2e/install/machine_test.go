@@ -188,12 +188,18 @@ func build(t *testing.T, args ...string) {
 	}
 }
 
-// pack builds one kind of package for this platform from the seqd under test, and returns the package's path.
+// pack builds one kind of package for Linux from the seqd under test, and returns the package's path.
 func pack(t *testing.T, kind, folder string) string {
+	t.Helper()
+	return packFor(t, "linux", kind, folder)
+}
+
+// packFor is like pack, for the given operating system.
+func packFor(t *testing.T, system, kind, folder string) string {
 	t.Helper()
 
 	args := []string{
-		"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder,
+		"go", "run", "./cmd/packaging", "-only", kind, "-platforms", system + "/" + runtime.GOARCH, "-out", folder,
 	}
 	if os.Getenv(seqdserver.BinEnv) != "" { // Otherwise cmd/packaging builds a static binary.
 		args = append(args, "-binary", seqdserver.BinaryForTest(t))

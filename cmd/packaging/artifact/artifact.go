@@ -1,5 +1,5 @@
-// Package artifact writes the formats in which seqd is distributed: tar.gz, .deb, .rpm and OCI images. The same
-// input always produces the same bytes.
+// Package artifact writes the formats in which seqd is distributed: tar.gz, .deb, .rpm, OCI images and Python wheels.
+// The same input always produces the same bytes.
 package artifact
 
 import (
@@ -39,9 +39,11 @@ func withDirs(files []File) []File {
 		}
 	}
 
-	slices.SortFunc(all, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(all, byPath)
 	return all
 }
+
+func byPath(a, b File) int { return strings.Compare(a.Path, b.Path) }
 
 // writeTar writes files as a tar archive. It adds prefix to each path and sets all modification times to when.
 func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {

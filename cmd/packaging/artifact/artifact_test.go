@@ -35,6 +35,9 @@ func TestEqualContentGivesEqualBytes(t *testing.T) {
 			"tar.gz": func(w io.Writer) error { return TarGz(w, "seqd-1.0.0", files, when) },
 			"deb":    func(w io.Writer) error { return Deb(w, p) },
 			"rpm":    func(w io.Writer) error { return RPM(w, p) },
+			"wheel": func(w io.Writer) error {
+				return WriteWheel(w, &Wheel{Name: "seqd", Version: "1.0.0", When: when, Scripts: files})
+			},
 			"image": func(w io.Writer) error {
 				image := &Image{Name: "seqd", Tags: []string{"1"}, Architecture: "arm64", When: when, Files: files}
 				return WriteImage(w, image)
