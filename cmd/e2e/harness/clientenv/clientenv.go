@@ -17,7 +17,7 @@ const (
 	Main    Env = "main"    // Node.js, and Python with Django, SQLAlchemy, Alembic, psycopg, psycopg2 and pytest
 	Asyncpg Env = "asyncpg" // Python with asyncpg
 	NPM     Env = "npm"     // The Node.js clients
-	Linters Env = "linters" // ruff and mypy
+	Linters Env = "linters" // ruff, mypy, actionlint and shellcheck
 	Valkey  Env = "valkey"  // The Valkey server, which only make valkey installs
 )
 
