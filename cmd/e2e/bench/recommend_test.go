@@ -55,8 +55,8 @@ func TestBenchRecommends(t *testing.T) {
 	c := newCommand(t, "mine="+seqd.DSN(), "--cache", "1,10", "--clients", "2", "--session", "long",
 		"--duration", "10ms", "--time-limit", "2s", "--json", file)
 	code := c.code(t)
-	if code != 0 ||
-		!regexp.MustCompile(`\nmine: (Use (at least )?CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {
+	verdict := regexp.MustCompile(`\nmine: (Use CACHE 10?|Inconclusive(; keep CACHE 1 for now)?)\n(  .*\n)+$`)
+	if code != 0 || !verdict.Match(c.out.Bytes()) {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
 	}
 

@@ -17,8 +17,7 @@
 //     the answer: it is at least that first size, and at most the next size that is sufficient.
 //
 // If the true gain is between 10% and 25%, either answer is acceptable. With a single threshold, no number of rounds
-// could decide a gain that is close to it. A gain near the lower one, as is usual on PostgreSQL, is soon shown to be
-// below the upper one, and therefore gets the smaller size in almost every run.
+// could decide a gain that is close to it. Two runs can therefore choose different sizes, which Result.Plausible lists.
 //
 // # Repeated checks
 //
@@ -67,6 +66,8 @@ type Result struct {
 	// TooSmall reports for each size whether a larger size is clearly faster. Further measurements of such a size
 	// cannot change the answer, unless it is the smallest size.
 	TooSmall []bool
+	// Plausible lists the sizes that another run could correctly choose, in increasing order.
+	Plausible []int
 	// RoundsNeeded estimates the total number of rounds that would decide an inconclusive result. It is 0 if even 16
 	// times as many rounds would probably not be enough.
 	RoundsNeeded int
@@ -92,6 +93,8 @@ func Cache(rates [][]float64) Result {
 	}
 
 	r := apply(n, ratio)
+	r.Plausible = plausible(n, ratio)
+
 	rounds := 0
 	for i := range rates {
 		r.Gains = append(r.Gains, ratio(i, 0))

@@ -72,6 +72,26 @@ func TestRule(t *testing.T) {
 	}
 }
 
+func TestPlausible(t *testing.T) {
+	for _, tt := range []struct {
+		truth []float64
+		want  []int
+	}{
+		{[]float64{100, 104, 109}, []int{0}},
+		{[]float64{100, 104, 111}, []int{0, 2}},
+		{[]float64{100, 115, 124}, []int{0, 1, 2}},
+		{[]float64{100, 104, 126}, []int{2}},
+		{[]float64{100, 122, 128}, []int{1, 2}},
+		{[]float64{100, 200, 210}, []int{1}},
+		{[]float64{100, 200, 230}, []int{1, 2}},
+		{[]float64{100, 200, 260}, []int{2}},
+	} {
+		if got := Cache(steady(15, tt.truth...)).Plausible; !slices.Equal(got, tt.want) {
+			t.Errorf("%v: got %v, want %v", tt.truth, got, tt.want)
+		}
+	}
+}
+
 // scenario describes a simulated machine.
 type scenario struct {
 	name     string

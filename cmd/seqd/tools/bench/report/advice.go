@@ -15,6 +15,7 @@ import (
 
 // rule explains the decision of package decide to the reader of a report.
 var rule = fmt.Sprintf("A larger CACHE is recommended only if it is more than %.0f%% faster than the smallest size. No size is recommended unless every larger one is at most %.0f%% faster. "+
+	"For a gain between these limits, either size is acceptable. "+
 	"The error bars are %.0f%% confidence intervals, widened because the benchmark compares several sizes and evaluates the results repeatedly while it runs.",
 	100*decide.MinGain, 100*decide.MaxGain, 100*decide.Confidence)
 
@@ -69,38 +70,70 @@ func (v *page) advice() []advice {
 	for i, t := range v.Targets {
 		a := advice{Target: t.Name, What: describeTarget(t), Verdict: "Inconclusive", Inconclusive: true}
 		switch {
-		case len(main) > 0 && main[i].Choice != decide.Inconclusive:
+		case len(main) > 0 && (t.Problem == "" || main[i].certainty == decided):
 			d := main[i]
-			a.Verdict = "Use " + v.cache(d, d.Choice)
-			a.Inconclusive = false
-			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.saving(d, d.Choice),
-				v.costs(d, d.Choice), v.exceptions(d))
+			a.Verdict = v.headline(d)
+			a.Inconclusive = d.certainty < narrowed
+			a.Facts = slices.Concat(v.otherRuns(d), v.explain(d), v.exceptions(d))
 		case t.Problem != "":
 			a.Facts = []fact{
 				{"Reason", "The target could not be measured completely."},
 				{"Next step", "Fix the reported error, and run the benchmark again."},
 			}
-		case len(main) == 0:
+		default:
 			a.Facts = []fact{
 				{"Reason", "The run does not compare CACHE sizes."},
 				{"Next step", "To get a recommendation, pass --cache 1,10,100."},
 			}
-		case v.bounds(main[i]) != "":
-			d := main[i]
-			a.Verdict = "Use " + v.bounds(d)
-			a.Inconclusive = false
-			a.Facts = slices.Concat(v.describeBounds(d), v.saving(d, d.AtLeast),
-				[]fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
-		default:
-			d := main[i]
-			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}},
-				v.exceptions(d))
 		}
 
 		list = append(list, a)
 	}
 
 	return list
+}
+
+// explain returns the evidence for a decision's verdict, and its costs or the next step.
+func (v *page) explain(d decision) []fact {
+	switch d.certainty {
+	case decided:
+		return slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.saving(d), v.costs(d))
+	case narrowed:
+		return slices.Concat(v.describeBounds(d), v.saving(d), []fact{{"To narrow it", v.nextStep(d)}})
+	}
+
+	return []fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}}
+}
+
+// otherRuns explains why another run may have a different verdict. It returns nothing if the measurements exclude that.
+func (v *page) otherRuns(d decision) []fact {
+	others := v.alternatives(d)
+	if others == "" || d.certainty == noEvidence {
+		return nil
+	}
+
+	return []fact{{"Other runs", fmt.Sprintf("The gain from one size to another may be between %s and %s, where either size is acceptable, so another run may recommend %s.",
+		percent(decide.MinGain), percent(decide.MaxGain), others)}}
+}
+
+// alternatives names the plausible sizes outside a decision's verdict, such as "CACHE 10 or 100", or returns "".
+func (v *page) alternatives(d decision) string {
+	var sizes []string
+	for _, i := range d.Plausible {
+		if !d.includes(i) {
+			sizes = append(sizes, cacheAxis.label(v.Points[d.points[i]]))
+		}
+	}
+
+	switch len(sizes) {
+	case 0:
+		return ""
+	case 1:
+		return "CACHE " + sizes[0]
+	}
+
+	last := len(sizes) - 1
+	return "CACHE " + strings.Join(sizes[:last], ", ") + " or " + sizes[last]
 }
 
 // change formats a ratio as a signed percentage, such as +12%. The function round converts to whole percent.
@@ -129,7 +162,7 @@ func withInterval(g decide.Interval) string {
 
 func (v *page) describeGain(d decision) string {
 	most := math.Ceil(100 * (d.Headroom - 1))
-	if d.Choice == 0 {
+	if d.size == 0 {
 		measured := fmt.Sprintf("(%.0f%% confidence, measured up to %s)",
 			100*decide.Confidence, v.cache(d, len(d.points)-1))
 		if most <= 0 {
@@ -140,10 +173,10 @@ func (v *page) describeGain(d decision) string {
 			v.cache(d, best), change(d.Gains[best].Ratio, math.Round), most, measured, v.cache(d, 0))
 	}
 
-	g := d.Gains[d.Choice]
+	g := d.Gains[d.size]
 	text := fmt.Sprintf("%s throughput over %s %s. ", change(g.Ratio, math.Round), v.cache(d, 0), withInterval(g))
 	switch {
-	case d.Choice == len(d.points)-1:
+	case d.size == len(d.points)-1:
 		return text + "A larger CACHE may be faster still; to find out, add a larger size to --cache."
 	case most <= 0:
 		return text + "A larger CACHE gains nothing more."
@@ -152,10 +185,11 @@ func (v *page) describeGain(d decision) string {
 	return text + fmt.Sprintf("A larger CACHE gains at most another %.0f%%.", most)
 }
 
-// saving states the gain of a decision's i-th size as time, which users can compare with the time of their inserts. For
+// saving states the gain of the recommended size as time, which users can compare with the time of their inserts. For
 // the smallest size, it describes the fastest other one. It returns nothing if the run has measured inserts.
-func (v *page) saving(d decision, i int) []fact {
+func (v *page) saving(d decision) []fact {
 	p, base := v.Points[d.points[0]], v.at(d.target, d.points[0])
+	i := d.size
 	if i == 0 {
 		i = d.fastest()
 	}
@@ -174,34 +208,15 @@ func (v *page) saving(d decision, i int) []fact {
 		v.cache(d, 0), digits(each), v.cache(d, i), saved)}}
 }
 
-// bounds describes the sizes that an inconclusive decision leaves open. It returns "" if it has excluded none.
-func (v *page) bounds(d decision) string {
-	switch hasMost := d.AtMost < len(d.points)-1; {
-	case d.AtLeast > 0 && hasMost:
-		return v.cache(d, d.AtLeast) + " to " + cacheAxis.label(v.Points[d.points[d.AtMost]])
-	case d.AtLeast > 0:
-		return "at least " + v.cache(d, d.AtLeast)
-	case hasMost:
-		return "at most " + v.cache(d, d.AtMost)
-	}
-
-	return ""
-}
-
-// describeBounds gives the evidence for the result of bounds, and the costs of the smallest size that it allows.
+// describeBounds gives the evidence for a narrowed verdict, and the costs of the smallest size that it allows.
 func (v *page) describeBounds(d decision) []fact {
-	text := v.describeDoubt(d)
-	if d.AtMost < len(d.points)-1 {
-		text += fmt.Sprintf(" A size above %s gains at most another %.0f%%.", v.cache(d, d.AtMost), 100*decide.MaxGain)
-	}
-
-	facts := []fact{{"Gain", text}}
-	if d.AtLeast > 0 && v.at(d.target, d.points[d.AtLeast]) != nil {
-		for _, f := range v.costs(d, d.AtLeast) {
+	facts := []fact{{"Gain", v.describeDoubt(d)}}
+	if v.at(d.target, d.points[d.size]) != nil {
+		for _, f := range v.costs(d) {
 			first, size := utf8.DecodeRuneInString(f.Value)
 			facts = append(facts, fact{
 				f.Name,
-				"With " + v.cache(d, d.AtLeast) + ", " + string(unicode.ToLower(first)) + f.Value[size:],
+				"With " + v.cache(d, d.size) + ", " + string(unicode.ToLower(first)) + f.Value[size:],
 			})
 		}
 	}
@@ -209,10 +224,10 @@ func (v *page) describeBounds(d decision) []fact {
 	return facts
 }
 
-// costs describes the values that a decision's i-th size loses and returns out of order.
-func (v *page) costs(d decision, i int) []fact {
-	c := v.at(d.target, d.points[i])
-	p := v.Points[d.points[i]]
+// costs describes the values that the recommended size loses and returns out of order.
+func (v *page) costs(d decision) []fact {
+	c := v.at(d.target, d.points[d.size])
+	p := v.Points[d.points[d.size]]
 	lost := "No values are lost when a session closes."
 	if p.Cache > 1 {
 		lost = "Up to " + whole(float64(p.Cache-1)) + " each time a session closes or runs DISCARD ALL."
@@ -241,8 +256,8 @@ func (v *page) costs(d decision, i int) []fact {
 	switch {
 	case c.outOfOrder > 0:
 		order = percent(c.outOfOrder) + " of the values were returned out of order."
-		if v.Points[d.points[0]].Cache == 1 && i > 0 {
-			order += " If values must be in order, use CACHE 1."
+		if v.Points[d.points[0]].Cache == 1 && d.size > 0 {
+			order += " Only CACHE 1 keeps them in order."
 		}
 	case p.Cache > 1:
 		order += " With several concurrent sessions, expect values out of order."
@@ -255,12 +270,16 @@ func (v *page) costs(d decision, i int) []fact {
 func (v *page) exceptions(main decision) []fact {
 	var list []string
 	for _, d := range v.decisions {
-		if d.target != main.target || d.Choice == decide.Inconclusive {
+		same := main.certainty == decided && v.cache(d, d.size) == v.cache(main, main.size)
+		if d.target != main.target || d.certainty != decided || same {
 			continue
 		}
-		if main.Choice == decide.Inconclusive || v.cache(d, d.Choice) != v.cache(main, main.Choice) {
-			list = append(list, fmt.Sprintf("With %s, use %s.", v.workload(d), v.cache(d, d.Choice)))
+
+		text := fmt.Sprintf("With %s, use %s", v.workload(d), v.cache(d, d.size))
+		if others := v.alternatives(d); others != "" {
+			text += " (" + others + " may also be acceptable)"
 		}
+		list = append(list, text+".")
 	}
 
 	if len(list) == 0 {
@@ -286,13 +305,21 @@ func (v *page) describeDoubt(d decision) string {
 	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ",
 		phrase.GroupedCount(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
 		change(g.Ratio, math.Round), withInterval(g))
-	if d.TooSmall[0] {
-		return text + "A size below " + v.cache(d, d.AtLeast) +
-			" is clearly slower or gains little, but the measurements are too noisy to choose among the others."
+	if d.certainty == noisy {
+		return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile."
 	}
 
-	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile, so keep " +
-		v.cache(d, 0) + " for now."
+	if own := d.Gains[d.size]; d.size != best && own.Bounded() {
+		text += fmt.Sprintf("The gain of %s is %s (%s). ", v.cache(d, d.size), change(own.Ratio, math.Round), span(own))
+	}
+
+	text += "A size below " + v.cache(d, d.size) +
+		" is clearly slower or gains little, but the measurements are too noisy to choose among the others."
+	if d.limit < len(d.points)-1 {
+		text += fmt.Sprintf(" A size above %s gains at most another %.0f%%.", v.cache(d, d.limit), 100*decide.MaxGain)
+	}
+
+	return text
 }
 
 func (v *page) nextStep(d decision) string {

@@ -120,25 +120,29 @@ func TestAdvice(t *testing.T) {
 			throughput(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }),
 			"Use CACHE 16",
 			[]string{"With 1 client, DISCARD ALL every 100 statements on average, use CACHE 1."}},
+		{"small gain in another workload", throughput(func(p result.Point, _ int) float64 {
+			return above(p, 256, 1+0.15*float64(p.Clients))
+		}), "Use CACHE 1,024", []string{"use CACHE 1 (CACHE 1,024 may also be acceptable)."}},
 		{"only a lower bound",
 			throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
 			"Use at least CACHE 4",
 			[]string{"A size below CACHE 4 is clearly slower", "With CACHE 4, up to 3 each time", "--time-limit"}},
 		{"only an upper bound",
 			throughput(func(p result.Point, round int) float64 { return above(p, 1, swing(round)) }),
-			"Use at most CACHE 4", []string{"too noisy", "A size above CACHE 4 gains at most another 25%"}},
+			"Inconclusive; keep CACHE 1 for now", []string{"too noisy", "either size is acceptable"}},
 		{"both bounds", throughput(func(p result.Point, round int) float64 {
 			return above(p, 1, 3) * above(p, 4, swing(round)) * above(p, 16, swing(round))
 		}),
 			"Use CACHE 4 to 64", []string{"clearly slower", "A size above CACHE 64"}},
-		{"noise", noise(1.3), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
-		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
+		{"noise", noise(1.3), "Inconclusive; keep CACHE 1 for now",
+			[]string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
+		{"heavy noise", noise(3), "Inconclusive; keep CACHE 1 for now", []string{"too noisy", "Stop other work"}},
 		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive",
 			[]string{"5 completed", "About 15 rounds"}},
 		{"fixed rounds", func(r *result.Run) {
 			noise(1.3)(r)
 			r.Command = []string{"--rounds=22"}
-		}, "Inconclusive", []string{"Omit --rounds"}},
+		}, "Inconclusive; keep CACHE 1 for now", []string{"Omit --rounds"}},
 		{"interrupted", func(r *result.Run) { r.Samples, r.Interrupted = nil, true },
 			"Inconclusive", []string{"let it finish"}},
 		{"one size", func(r *result.Run) {

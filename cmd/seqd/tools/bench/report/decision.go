@@ -10,17 +10,20 @@ import (
 // decision is the choice of a CACHE for one target and one family of workloads.
 type decision struct {
 	decide.Result
+	verdict
 	target int
 	points []int // indexes in Run.Points, in increasing order of CACHE
 	main   bool  // whether the family decides the target's recommendation
 }
 
 // fastest returns the index of the size with the largest estimated gain, other than the smallest size. It prefers sizes
-// that have a confidence interval.
+// that have a confidence interval. Like Headroom, it ignores sizes that are too small.
 func (d decision) fastest() int {
-	best := 1
-	for i, g := range d.Gains {
-		if i > 0 && g.Bounded() && (!d.Gains[best].Bounded() || g.Ratio > d.Gains[best].Ratio) {
+	best := len(d.Gains) - 1
+	for i := best - 1; i > 0; i-- {
+		eligible := d.Gains[i].Bounded() && !d.TooSmall[i]
+		better := !d.Gains[best].Bounded() || d.Gains[i].Ratio >= d.Gains[best].Ratio
+		if eligible && better {
 			best = i
 		}
 	}
@@ -34,7 +37,8 @@ func (v *page) decideAll() (list []decision) {
 	for i, points := range families {
 		for target := range v.Targets {
 			if len(points) > 1 {
-				list = append(list, decision{decide.Cache(v.Rates(target, points)), target, points, i == main})
+				r := decide.Cache(v.Rates(target, points))
+				list = append(list, decision{r, verdictOf(r), target, points, i == main})
 			}
 		}
 	}
@@ -50,6 +54,6 @@ func (v *page) mainDecisions() []decision {
 // recommended reports whether c has the recommended CACHE of its target and family.
 func (v *page) recommended(c *cell) bool {
 	return slices.ContainsFunc(v.decisions, func(d decision) bool {
-		return d.target == c.target && d.Choice != decide.Inconclusive && d.points[d.Choice] == c.point
+		return d.target == c.target && d.chose(slices.Index(d.points, c.point))
 	})
 }

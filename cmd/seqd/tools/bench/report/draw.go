@@ -4,6 +4,7 @@ import (
 	"image/color"
 	"math"
 	"slices"
+	"strings"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/font"
@@ -106,8 +107,14 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 		})
 	}
 
-	if f.threshold != 0 {
-		put(percent(f.threshold)+" gain", func(from, to, y vg.Length) { c.StrokeLine2(thresholdLine, from, y, to, y) })
+	var levels []string
+	for _, threshold := range f.thresholds {
+		levels = append(levels, percent(threshold))
+	}
+
+	if len(levels) > 0 {
+		name := strings.Join(levels, " and ") + " gain"
+		put(name, func(from, to, y vg.Length) { c.StrokeLine2(thresholdLine, from, y, to, y) })
 	}
 	if slices.ContainsFunc(f.series,
 		func(s series) bool { return slices.ContainsFunc(s.marks, func(m mark) bool { return m.chosen }) }) {
@@ -153,12 +160,12 @@ func newPlot(f figure) *plot.Plot {
 	p.Add(grid)
 
 	xlow, xhigh, ylow, yhigh := f.extent()
-	if f.threshold != 0 {
+	for _, threshold := range f.thresholds {
 		p.Add(&plotter.Line{
-			XYs:       plotter.XYs{{X: xlow, Y: f.threshold}, {X: xhigh, Y: f.threshold}},
+			XYs:       plotter.XYs{{X: xlow, Y: threshold}, {X: xhigh, Y: threshold}},
 			LineStyle: thresholdLine,
 		})
-		yhigh = max(yhigh, f.threshold)
+		yhigh = max(yhigh, threshold)
 	}
 
 	for _, s := range f.series {

@@ -53,12 +53,12 @@ func (v *page) gainFigure() []figure {
 	}
 
 	fig := figure{
-		id:        gainSection,
-		title:     "Gain from a larger CACHE",
-		subtitle:  v.mainWorkload(),
-		threshold: decide.MaxGain,
-		x:         v.cacheScale(family{points: main[0].points}),
-		y:         scale{label: "throughput gain over " + v.cache(main[0], 0), form: gains, show: gainLabel},
+		id:         gainSection,
+		title:      "Gain from a larger CACHE",
+		subtitle:   v.mainWorkload(),
+		thresholds: []float64{decide.MinGain, decide.MaxGain},
+		x:          v.cacheScale(family{points: main[0].points}),
+		y:          scale{label: "throughput gain over " + v.cache(main[0], 0), form: gains, show: gainLabel},
 	}
 
 	main = slices.DeleteFunc(main, func(d decision) bool { return !slices.ContainsFunc(d.Gains[1:], plottable) })
@@ -82,7 +82,7 @@ func (v *page) gainFigure() []figure {
 				low:    g.Low - 1,
 				high:   g.High - 1,
 				tip:    tip,
-				chosen: i == d.Choice,
+				chosen: d.chose(i),
 			})
 		}
 

@@ -11,12 +11,12 @@ import (
 
 // figure describes a plot in data coordinates, before it is drawn.
 type figure struct {
-	id        string // identifier used in file names and HTML anchors
-	title     string
-	subtitle  string // the parameter values that distinguish this figure from similar ones
-	x, y      scale
-	series    []series
-	threshold float64 // height of a dashed horizontal line; 0 for none
+	id         string // identifier used in file names and HTML anchors
+	title      string
+	subtitle   string // the parameter values that distinguish this figure from similar ones
+	x, y       scale
+	series     []series
+	thresholds []float64 // gains that get a dashed horizontal line
 }
 
 // section is a group of figures on one topic.
