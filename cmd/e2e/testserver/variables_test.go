@@ -122,6 +122,20 @@ func TestRemainingAddressIsNamedFirst(t *testing.T) {
 	}
 }
 
+func TestLineWithColonWarnsAndKeepsRedirection(t *testing.T) {
+	t.Parallel()
+
+	p := project{
+		dotenv: "DB_HOST=127.0.0.2\nDB_NAME: live\nDIRECT_URL: postgres://127.0.0.1:1/live",
+		script: "echo $DB_HOST $DB_NAME",
+	}
+
+	got := p.run(t)
+	if got.stdout != "127.0.0.1 seqd_run\n" || !strings.Contains(got.stderr, "export DIRECT_URL") {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestNodePostgresAcceptsTheURL(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 

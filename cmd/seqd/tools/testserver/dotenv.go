@@ -13,30 +13,62 @@ var dotenvNames = []string{".env", ".env.local", ".env.test", ".env.test.local",
 // maxDotenv is the size in bytes above which a file is taken for something else.
 const maxDotenv = 1 << 20
 
-// assignment matches a line of such a file. Its submatches are the name, and the value in one of its three forms.
-var assignment = regexp.MustCompile(
-	`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
+// dotenv holds the variables of the .env files in two readings, because the libraries disagree about the syntax.
+type dotenv struct {
+	// strict has the lines NAME=VALUE, which every library reads. Only these decide what is redirected. Any other line
+	// could make an address look complete, and so leave it in effect for a library that ignores that line.
+	strict []variable
+	// lenient also has the lines NAME: VALUE, and those that end in a lone CR, as npm's dotenv does. It adds warnings.
+	lenient []variable
+}
 
-// readDotenv returns the variables in the files of a directory. If there are none, it searches the parents up to the
-// root of the repository, as some of the libraries do.
-func readDotenv(dir string) (variables []variable) {
-	for _, name := range dotenvNames {
-		path := filepath.Join(dir, name)
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxDotenv {
-			continue
+var (
+	strictAssignment  = assignment(`[ \t]*=`)
+	lenientAssignment = assignment(`[ \t]*=|:[ \t]`)
+)
+
+// assignment returns the pattern of a line. Its submatches are the name, and the value in one of its three forms.
+func assignment(separator string) *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)(?:` + separator + `)` +
+		`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
+}
+
+// readDotenv returns the variables in the files of a directory. If the strict reading finds none, it also searches the
+// parents up to the root of the repository, as some of the libraries do.
+func readDotenv(dir string) (d dotenv) {
+	for {
+		for _, name := range dotenvNames {
+			d.read(filepath.Join(dir, name))
 		}
 
-		text, _ := os.ReadFile(path) // If this process cannot read the file, the command cannot either.
-		for _, m := range assignment.FindAllStringSubmatch(string(text), -1) {
-			value := strings.TrimSpace(m[2] + m[3] + m[4])
-			variables = append(variables, variable{name: m[1], value: value, file: path})
+		_, err := os.Stat(filepath.Join(dir, ".git"))
+		isRoot := err == nil || filepath.Dir(dir) == dir
+		if d.strict != nil || isRoot {
+			return d
 		}
+
+		dir = filepath.Dir(dir)
+	}
+}
+
+// read adds the variables of a file, if it exists.
+func (d *dotenv) read(path string) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxDotenv {
+		return
 	}
 
-	_, err := os.Stat(filepath.Join(dir, ".git"))
-	if variables != nil || err == nil || filepath.Dir(dir) == dir {
-		return variables
+	content, _ := os.ReadFile(path) // If this process cannot read the file, the command cannot either.
+	text := string(content)
+
+	d.strict = append(d.strict, findVariables(strictAssignment, text, path)...)
+	d.lenient = append(d.lenient, findVariables(lenientAssignment, strings.ReplaceAll(text, "\r", "\n"), path)...)
+}
+
+func findVariables(line *regexp.Regexp, text, path string) (variables []variable) {
+	for _, m := range line.FindAllStringSubmatch(text, -1) {
+		value := strings.TrimSpace(m[2] + m[3] + m[4])
+		variables = append(variables, variable{name: m[1], value: value, file: path})
 	}
 
-	return readDotenv(filepath.Dir(dir))
+	return variables
 }

@@ -1,15 +1,12 @@
 package testserver
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/must"
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
@@ -270,9 +267,11 @@ func TestRemaining(t *testing.T) {
 		{"", "MONGO_DB_HOST=127.0.0.2 MONGO_DB_NAME=live", "", ""},
 	} {
 		s := sourcesOf(c.environment, c.dotenv)
+		files := dotenv{strict: s.dotenv}
+		warnings := files.remaining(strings.Fields(c.environment), s.overrides(temporary), strings.Fields(c.command))
 
 		var names []string
-		for _, warning := range s.remaining(s.overrides(temporary), strings.Fields(c.command)) {
+		for _, warning := range warnings {
 			names = append(names, strings.Fields(warning)[0])
 			if strings.Contains(warning, "secret") {
 				t.Errorf("the warning shows the password: %s", warning)
@@ -291,7 +290,8 @@ func TestAnotherFileHidesNoAddress(t *testing.T) {
 		{name: "A", value: "", file: ".env.test"},
 	})
 
-	if got := s.remaining(s.overrides(temporary), nil); len(got) != 1 || !strings.HasPrefix(got[0], "A in .env ") {
+	got := dotenv{strict: s.dotenv}.remaining(nil, s.overrides(temporary), nil)
+	if len(got) != 1 || !strings.HasPrefix(got[0], "A in .env ") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -353,25 +353,5 @@ func TestMerged(t *testing.T) {
 		if got := strings.Join(sourcesOf(environment, "").merged(), " "); got != want {
 			t.Errorf("%s: got %q, want %q", environment, got, want)
 		}
-	}
-}
-
-func TestReadDotenv(t *testing.T) {
-	root := t.TempDir()
-	text := "\uFEFFA=1\r\n# B=2\nexport C = \"x # y\" # comment\nD='z'\nE=a#b # comment\nF=\n"
-	must.OK(t, os.WriteFile(filepath.Join(root, ".env"), []byte(text), 0o600))
-	must.OK(t, os.MkdirAll(filepath.Join(root, "tests", ".env"), 0o700)) // A virtual environment of Python.
-	must.OK(t, os.MkdirAll(filepath.Join(root, "other", ".git"), 0o700))
-
-	var got []string
-	for _, v := range readDotenv(filepath.Join(root, "tests")) {
-		got = append(got, v.name+"="+v.value)
-	}
-
-	if want := []string{"A=1", "C=x # y", "D=z", "E=a#b", "F="}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if got := readDotenv(filepath.Join(root, "other")); got != nil {
-		t.Errorf("the search has left the repository, and found %q", got)
 	}
 }

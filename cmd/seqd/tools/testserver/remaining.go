@@ -11,32 +11,49 @@ import (
 
 // This file finds the addresses through which the command can still reach a real server.
 
-// remaining returns a warning for each complete address in a .env file that stays in effect. It shows no value, because
-// a malformed address can have its password anywhere.
-func (s sources) remaining(set overrides, command []string) (warnings []string) {
+// remaining returns a warning for each address that stays in effect in either reading of the files. It shows no value,
+// because a malformed address can have its password anywhere.
+func (d dotenv) remaining(environment []string, set overrides, command []string) (warnings []string) {
+	// Such a value consists of several lines, so an address in it can belong to another variable.
+	spansLines := func(v variable) bool { return strings.Contains(v.value, "\r") }
+	strict := slices.DeleteFunc(slices.Clone(d.strict), spansLines)
+
 	named := map[string]bool{}
-	for _, v := range s.dotenv {
-		prefix, _ := v.serverPart()
-		namesServer := prefix != "" || v.isAddress()
-		overridden := set[v.name] != "" || s.inherits(v.name) || v.isLibpq()
-		if !namesServer || overridden || named[v.name] {
-			continue
-		}
+	for _, reading := range [][]variable{strict, d.lenient} {
+		s := newSources(environment, reading)
+		for _, v := range s.dotenv {
+			if named[v.name] || !s.choosesServer(v, set) {
+				continue
+			}
 
-		// The application may load only some of the files.
-		loaded := s.preferring(v.file)
-		remedy := loaded.remedy(v, set, command)
-		if remedy == "" || loaded.value(v.name) != v.value {
-			continue
-		}
+			// The application may load only some of the files.
+			loaded := s.preferring(v.file)
+			remedy := loaded.remedy(v, set, command)
+			if remedy == "" || loaded.value(v.name) != v.value {
+				continue
+			}
 
-		named[v.name] = true
-		warnings = append(warnings,
-			fmt.Sprintf("%s in %s still leads to a real server; to use the temporary database instead, %s",
-				v.name, pgsql.Printable(v.file), remedy))
+			named[v.name] = true
+			warnings = append(warnings,
+				fmt.Sprintf("%s in %s still leads to a real server; to use the temporary database instead, %s",
+					v.name, pgsql.Printable(v.file), remedy))
+		}
 	}
 
 	return warnings
+}
+
+// choosesServer reports whether a variable in a file names a server, and the command's environment does not override it.
+func (s sources) choosesServer(v variable, set overrides) bool {
+	if set[v.name] != "" || v.value == "" {
+		return false
+	}
+	if v.isLibpq() {
+		return v.name == "PGSERVICE" || (v.name == "PGHOSTADDR" && v.value != host) // These two override PGHOST.
+	}
+
+	prefix, _ := v.serverPart()
+	return !s.inherits(v.name) && (prefix != "" || v.isAddress())
 }
 
 // preferring returns the sources in which one file takes precedence over the others.
@@ -48,6 +65,10 @@ func (s sources) preferring(file string) sources {
 
 // remedy returns how to redirect the address in a variable, or "" if it does not lead to a real server.
 func (s sources) remedy(v variable, set overrides, command []string) string {
+	if v.isLibpq() && !s.changes(command, v.name) {
+		return "write it as " + v.name + "=VALUE, and save the file with LF or CRLF line endings"
+	}
+
 	export := "export " + v.name + " with the same value before you start seqd run"
 	if s.isRealAddress(v, set) && !s.changes(command, v.name) {
 		return export
@@ -128,7 +149,7 @@ func (s sources) borrowsPort(value string, set overrides) bool {
 	})
 }
 
-// isRealServer reports whether a variable stands for a complete address in parts: it is the host, or else the port.
+// isRealServer reports whether a variable stands for an address in parts: it is the host, or else the port.
 func (s sources) isRealServer(v variable, set overrides) bool {
 	prefix, word := v.serverPart()
 	if prefix == "" || v.value == "" || s.hasOtherProduct(prefix) || s.borrowsPort(s.value(prefix+"PORT"), set) {
@@ -137,10 +158,15 @@ func (s sources) isRealServer(v variable, set overrides) bool {
 
 	defined := func(word string) bool { return s.value(prefix+word) != "" }
 	hasDatabase := slices.ContainsFunc(databaseWords, defined)
-	if word == "PORT" {
-		// Without a host, POSTGRES_PORT and POSTGRES_DB configure a container.
-		return hasDatabase && !slices.ContainsFunc(hostWords, defined) && prefix != "POSTGRES_"
+	if word != "PORT" {
+		return hasDatabase || v.isOwnPart()
 	}
 
-	return hasDatabase || (v.isOwnPart() && slices.ContainsFunc(s.dotenv, variable.namesDatabase))
+	// Without a host, POSTGRES_PORT and POSTGRES_DB configure a container.
+	if slices.ContainsFunc(hostWords, defined) || prefix == "POSTGRES_" {
+		return false
+	}
+
+	usesDefaultDatabase := v.isOwnPart() && !slices.ContainsFunc(s.dotenv, variable.namesDatabase)
+	return hasDatabase || usesDefaultDatabase
 }

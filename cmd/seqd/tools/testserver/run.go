@@ -50,7 +50,8 @@ func Run(c *config.Run, errOut io.Writer) int {
 	defer signals.close()
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
-	sources := newSources(os.Environ(), readDotenv(cmp.Or(dir, ".")))
+	files := readDotenv(cmp.Or(dir, "."))
+	sources := newSources(os.Environ(), files.strict)
 	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
 
 	server, err := startServer(c.ServerFlags)
@@ -88,7 +89,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 	}
 
 	set := sources.overrides(to)
-	warn(errOut, append(sources.remaining(set, words), sources.movedHost(set)))
+	warn(errOut, append(files.remaining(os.Environ(), set, words), sources.movedHost(set)))
 
 	command.Env = sources.environment(set)
 	status, err := runCommand(command, signals)
