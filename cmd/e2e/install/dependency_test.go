@@ -21,8 +21,6 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-const testingPage = "docs/testing.md"
-
 // nextvalCommand stands for a project's tests. It prints 1000.
 const nextvalCommand = "psql -XAtq -f nextval.sql"
 
@@ -98,23 +96,22 @@ func (p *project) hasLicenses(dir string) {
 	p.run("cd "+dir, "grep 'Apache License' LICENSE", "grep hashicorp/raft THIRD-PARTY-LICENSES")
 }
 
-// shownCommands returns the commands in a section of testingPage as a script.
-func shownCommands(t *testing.T, heading string) string {
-	var commands []string
-	for _, block := range section(t, testingPage, heading) {
-		commands = append(commands, block.Commands...)
-	}
+// shownSteps returns the file and the commands of the manual's nth procedure, with nextvalCommand as the tests.
+func shownSteps(t *testing.T, n int) (file, commands string) {
+	file = manual.Code(t, "docs/testing.md", "Adding seqd to a project")[n]
+	block := section(t, "docs/testing.md", "Adding seqd to a project")[n]
 
-	return strings.Join(commands, "\n")
+	tests := strings.NewReplacer("pytest", nextvalCommand, "node --test", nextvalCommand)
+	return tests.Replace(file), tests.Replace(strings.Join(block.Commands, "\n"))
 }
 
 func TestWheel(t *testing.T) {
 	t.Parallel()
 
 	p := newProject(t, "wheel")
-	p.write("requirements-test.txt", manual.Code(t, testingPage, "With pip")[0])
+	requirements, commands := shownSteps(t, 0)
+	p.write("requirements-test.txt", requirements)
 
-	commands := strings.ReplaceAll(shownCommands(t, "With pip"), "pytest", nextvalCommand)
 	p.getsValue("python -m venv venv", ". venv/bin/activate", commands)
 	p.hasLicenses("venv/lib/*/site-packages/seqd-*.dist-info/licenses")
 	p.run("test -x venv/bin/seqd", "venv/bin/pip check")
@@ -124,10 +121,10 @@ func TestNPMPackage(t *testing.T) {
 	t.Parallel()
 
 	p := newProject(t, "npm")
-	manifest := manual.Code(t, testingPage, "With npm")[0]
-	p.write("package.json", strings.ReplaceAll(manifest, "node --test", nextvalCommand))
+	manifest, commands := shownSteps(t, 1)
+	p.write("package.json", manifest)
 
-	p.getsValue(shownCommands(t, "With npm"))
+	p.getsValue(commands)
 	p.hasLicenses("node_modules/seqd")
 	p.getsValue("rm -r node_modules ~/.npm", "npm ci --offline --no-audit --ignore-scripts", "npm test")
 
