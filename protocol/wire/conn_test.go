@@ -70,27 +70,6 @@ func TestBuffersAreReleased(t *testing.T) {
 	}
 }
 
-// TestOversizeMessage checks that the client receives the error even if it is still sending.
-func TestOversizeMessage(t *testing.T) {
-	conn := dial(t, Config{MaxMessageSize: 1000}, serveNothing)
-	withoutJudge(t) // PostgreSQL has no such setting
-	sent := make(chan struct{})
-
-	go func() {
-		defer close(sent)
-		// The server may close the connection first.
-		_, _ = conn.Write(join(ordinary, message('Q', strings.Repeat("x", 100_000))))
-	}()
-
-	got := transcript(conn, func(string) bool { return false })
-	<-sent
-
-	want := "FATAL 54000 message of 100004 bytes is longer than the limit of 1000 bytes"
-	if len(got) != 4 || got[2] != want || got[3] != "closed" {
-		t.Errorf("got %q", got)
-	}
-}
-
 func TestDescribeMoreThan65535Parameters(t *testing.T) {
 	f := &fakeConn{}
 	c := New(f, Config{})

@@ -62,7 +62,7 @@ func (c Config) withDefaults() Config {
 }
 
 // checkLength validates a message's type and length before its body is read, like PostgreSQL's SocketBackend.
-func (c Config) checkLength(typ byte, length uint32) *sqlstate.Error {
+func checkLength(typ byte, length uint32) *sqlstate.Error {
 	var limit uint32
 	switch typ {
 	case 'Q', 'P', 'B', 'F', 'd':
@@ -75,10 +75,6 @@ func (c Config) checkLength(typ byte, length uint32) *sqlstate.Error {
 
 	if length < 4 || length > limit {
 		return invalidLength()
-	}
-	if length > uint32(c.MaxMessageSize) {
-		return sqlstate.Fatalf(sqlstate.ProgramLimitExceeded,
-			"message of %d bytes is longer than the limit of %d bytes", length, c.MaxMessageSize)
 	}
 
 	return nil

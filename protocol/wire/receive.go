@@ -10,8 +10,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Malformed is the error for a message with a valid header and an invalid body, or a body for which there is no
-// memory. The connection remains usable: the next Receive returns the next message.
+// Malformed is the error for a message with a valid header and an invalid body, or a body that exceeds a
+// limit. The connection remains usable: the next Receive returns the next message.
 type Malformed struct {
 	Type byte // the message type byte
 	Err  *sqlstate.Error
@@ -69,7 +69,7 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 	}
 
 	typ = c.in.bytes()[0]
-	if e := c.cfg.checkLength(typ, 4); e != nil {
+	if e := checkLength(typ, 4); e != nil {
 		c.desynced = true
 		return 0, nil, e
 	}
@@ -78,9 +78,12 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 	}
 
 	length := binary.BigEndian.Uint32(c.in.bytes()[1:5])
-	if e := c.cfg.checkLength(typ, length); e != nil {
+	if e := checkLength(typ, length); e != nil {
 		c.desynced = true
 		return 0, nil, e
+	}
+	if int(length) > c.cfg.MaxMessageSize {
+		return 0, nil, c.rejectTooLong(typ, int(length))
 	}
 
 	return c.body(typ, int(length))
@@ -129,29 +132,6 @@ func (c *Conn) readLarge(typ byte, size int) error {
 	}
 }
 
-// reject discards a message whose beginning is in the buffer, without buffering the rest.
-func (c *Conn) reject(typ byte, size int, cause *sqlstate.Error) error {
-	_ = c.out.owner.ReserveInput(0) // releasing cannot fail
-	if cause.Severity == sqlstate.SeverityFatal {
-		c.desynced = true
-		return cause
-	}
-
-	for {
-		n := min(size, c.in.buffered())
-		c.in.discard(n)
-
-		size -= n
-		if size == 0 {
-			return &Malformed{Type: typ, Err: cause}
-		}
-		if err := c.in.fill(1); err != nil {
-			c.desynced = true
-			return unexpectedEOF(err)
-		}
-	}
-}
-
 // unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF. It is for reads in the middle of a message.
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
@@ -181,5 +161,5 @@ func (c *Conn) InputWaiting() bool {
 		return false
 	}
 	length := binary.BigEndian.Uint32(b[1:5])
-	return c.cfg.checkLength(b[0], length) != nil || uint64(len(b)) > uint64(length)
+	return checkLength(b[0], length) != nil || uint64(len(b)) > uint64(length)
 }

@@ -1,6 +1,7 @@
 package copyio
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -28,7 +29,7 @@ type script struct {
 
 func (s *script) Receive() (m pgproto3.FrontendMessage, err error) {
 	if len(s.in) == 0 {
-		return nil, io.EOF
+		return nil, cmp.Or(s.broken, io.EOF)
 	}
 	m = s.in[0]
 	s.in = s.in[1:]
@@ -98,6 +99,8 @@ func TestReader(t *testing.T) {
 		"another message": {script{in: messages{data("1\n"), &pgproto3.Query{}}},
 			1, sqlstate.ProtocolViolation},
 		"disconnection": {script{in: messages{data("1\n")}}, 1, sqlstate.ConnectionFailure},
+		"a long message that stalls": {script{broken: sqlstate.Fatalf(sqlstate.ProgramLimitExceeded, "too long")},
+			0, sqlstate.ProgramLimitExceeded},
 		"termination": {script{interrupted: sqlstate.Fatalf(sqlstate.AdminShutdown, "terminated")},
 			0, sqlstate.AdminShutdown},
 	} {

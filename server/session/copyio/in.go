@@ -134,6 +134,9 @@ func (c Client) receive(where func() string) (data []byte, done bool, err error)
 		if broken, ok := errors.AsType[malformed](err); ok {
 			return nil, false, broken.Unwrap()
 		}
+		if err != nil && sqlstate.CodeOf(err) == sqlstate.ProgramLimitExceeded {
+			return nil, false, err
+		}
 		if err != nil {
 			return nil, false, sqlstate.Fatalf(sqlstate.ConnectionFailure,
 				"unexpected EOF on client connection with an open transaction")
