@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// entries is a list of parameter values, sorted by key. A list is immutable, so savepoints and Shared can refer to
-// the same list as the Set without copying it.
+// entries is a list of parameter values, sorted by key. A list is immutable, so sessions can share it.
 type entries []entry
 
 // entry is a parameter's value and its source, as shown in pg_settings.source.
@@ -32,21 +31,4 @@ func (e entries) withEntry(n entry) entries {
 		rest = e[i+1:]
 	}
 	return slices.Concat(e[:i], entries{n}, rest)
-}
-
-// withoutKey returns the list without the entry for key. It does not modify e.
-func (e entries) withoutKey(key string) entries {
-	i, ok := e.find(key)
-	if !ok {
-		return e
-	}
-	return slices.Concat(e[:i], e[i+1:])
-}
-
-// withChange returns the list with a new value for key, or without the key if value is nil. It does not modify e.
-func (e entries) withChange(key string, value *entry) entries {
-	if value == nil {
-		return e.withoutKey(key)
-	}
-	return e.withEntry(*value)
 }

@@ -27,7 +27,13 @@ func (s *Set) Isolate(stored iter.Seq2[string, string]) (restore func()) {
 		return !ofConnection(e.key) && e.source != "override" && e.source != serverSource
 	})
 
-	s.values = slices.DeleteFunc(slices.Clone(s.values), func(e entry) bool { return !ofConnection(e.key) })
+	s.values = nil
+	before.values.each(func(e entry) {
+		if ofConnection(e.key) {
+			s.values = s.values.with(e.key, &e)
+		}
+	})
+
 	s.placeholders = nil
 	s.isolated = true
 
@@ -48,6 +54,8 @@ func (s *Set) Isolate(stored iter.Seq2[string, string]) (restore func()) {
 		s.base = before.base
 		s.values = before.values
 		s.placeholders = before.placeholders
+		s.placeholderBytes = before.placeholderBytes
+		s.shadowed = before.shadowed
 		s.onAbort = before.onAbort
 		s.onCommit = before.onCommit
 		s.inTransaction = before.inTransaction

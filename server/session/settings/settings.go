@@ -13,7 +13,7 @@ import (
 // uses very little memory. It is not safe for concurrent use.
 type Set struct {
 	base   entries           // The session's defaults, which RESET restores.
-	values entries           // Values assigned by SET, which override the session's defaults.
+	values *assigned         // Values assigned by SET, which override the session's defaults.
 	facts  map[string]string // Values that describe the server's state (see SetFact); nil if there are none.
 
 	// ReadsAll reports whether the session may read restricted settings. If it is nil, only superusers can.
@@ -22,7 +22,8 @@ type Set struct {
 	// onAbort and onCommit hold the values that will apply if the transaction aborts or commits. SET changes both
 	// the current values and onCommit, whereas SET LOCAL changes only the current values. The two fields are valid
 	// only while inTransaction is true. That flag is set when the transaction first changes a setting.
-	onAbort, onCommit entries
+	onAbort, onCommit *assigned
+	shadowed          int64 // Sum of shadowedBytes over all keys.
 	inTransaction     bool
 
 	// reportedShared is true if other sessions use the same Set.reported slice, which must then be copied before it
@@ -36,7 +37,8 @@ type Set struct {
 
 	// placeholders maps the key of each custom parameter that the session has used to its original spelling. A
 	// placeholder remains defined, with an empty value, even if its assignment is rolled back.
-	placeholders map[string]string
+	placeholders     map[string]string
+	placeholderBytes int64
 
 	// The parameter values last sent in ParameterStatus messages, indexed like reportedNames; nil if none were
 	// sent.
@@ -56,7 +58,8 @@ func New() *Set { return &Set{version: 1} }
 // setBase makes a value both the session's default and the current value.
 func (s *Set) setBase(e entry) {
 	s.noteOverride(e)
-	s.base, s.values = s.base.withEntry(e), s.values.withoutKey(e.key)
+	s.base = s.base.withEntry(e)
+	s.values = s.values.with(e.key, nil)
 	s.version++
 }
 
@@ -124,6 +127,7 @@ func (s *Set) addPlaceholder(p *parameter) {
 			s.placeholders = map[string]string{}
 		}
 		s.placeholders[p.key] = p.Name
+		s.placeholderBytes += int64(entrySize + 2*len(p.key))
 	}
 }
 
@@ -292,12 +296,11 @@ func (s *Set) Reset(name string, local bool) error {
 // ResetAll implements RESET ALL. It skips the parameters that are marked noResetAll. Like PostgreSQL, it checks no
 // privileges, so it also resets what the session has set under another role.
 func (s *Set) ResetAll() {
-	for _, e := range s.values {
-		if p, ok := parameters[e.key]; ok && p.noResetAll {
-			continue
+	s.values.each(func(e entry) {
+		if p, ok := parameters[e.key]; !ok || !p.noResetAll {
+			s.store(e.key, nil, false)
 		}
-		s.store(e.key, nil, false)
-	}
+	})
 }
 
 // store changes a parameter within the current transaction. A nil value restores the session's default.
@@ -309,10 +312,19 @@ func (s *Set) store(key string, value *entry, local bool) {
 		s.onCommit = s.values
 	}
 
-	s.values = s.values.withChange(key, value)
-	if !local {
-		s.onCommit = s.onCommit.withChange(key, value)
+	s.shadowed -= s.shadowedBytes(key)
+	before := s.values
+	s.values = before.with(key, value)
+
+	switch {
+	case local:
+	case s.onCommit == before:
+		s.onCommit = s.values
+	default:
+		s.onCommit = s.onCommit.with(key, value)
 	}
+
+	s.shadowed += s.shadowedBytes(key)
 }
 
 // Commit ends a transaction, keeping the effects of SET and undoing those of SET LOCAL.
@@ -321,11 +333,12 @@ func (s *Set) Commit() { s.end(s.onCommit) }
 // Abort ends a transaction, undoing all of its changes.
 func (s *Set) Abort() { s.end(s.onAbort) }
 
-func (s *Set) end(values entries) {
+func (s *Set) end(values *assigned) {
 	if s.inTransaction {
 		s.values = values
 		s.onAbort = nil
 		s.onCommit = nil
+		s.shadowed = 0
 		s.inTransaction = false
 		s.version++
 	}
@@ -333,17 +346,21 @@ func (s *Set) end(values entries) {
 
 // Savepoint holds the values that RollbackTo restores.
 type Savepoint struct {
-	values, onCommit entries
+	values, onCommit *assigned
+	shadowed         int64
 	inTransaction    bool
 }
 
 // Savepoint captures the current values.
-func (s *Set) Savepoint() Savepoint { return Savepoint{s.values, s.onCommit, s.inTransaction} }
+func (s *Set) Savepoint() Savepoint {
+	return Savepoint{s.values, s.onCommit, s.shadowed, s.inTransaction}
+}
 
 // RollbackTo restores the values from a savepoint of the current transaction.
 func (s *Set) RollbackTo(p Savepoint) {
 	s.version++
 	s.values = p.values
+	s.shadowed = p.shadowed
 
 	if p.inTransaction {
 		s.onCommit = p.onCommit
@@ -400,22 +417,21 @@ const entrySize = 64
 
 // Bytes returns the approximate memory use of the values that the session has assigned, including those that a
 // commit or a rollback would restore.
-func (s *Set) Bytes() (bytes int64) {
-	for _, e := range s.values {
+func (s *Set) Bytes() int64 {
+	bytes := s.values.bytes() + s.shadowed + s.placeholderBytes
+	for _, e := range s.base {
 		bytes += int64(entrySize + len(e.value))
 	}
+	return bytes
+}
 
-	for _, other := range []entries{s.base, s.onAbort, s.onCommit} {
-		for _, e := range other {
-			bytes += entrySize
-			if now, _ := s.values.get(e.key); now.value != e.value {
-				bytes += int64(len(e.value))
-			}
+// shadowedBytes returns the memory that a parameter uses for the end of the transaction, besides its current value.
+func (s *Set) shadowedBytes(key string) (bytes int64) {
+	now, _ := s.values.get(key)
+	for _, other := range [...]*assigned{s.onAbort, s.onCommit} {
+		if e, ok := other.get(key); ok && e != now {
+			bytes += int64(nodeSize + len(e.value))
 		}
-	}
-
-	for key := range s.placeholders {
-		bytes += int64(entrySize + 2*len(key))
 	}
 
 	return bytes
