@@ -152,8 +152,8 @@ func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constrai
 	return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" does not exist", name.Name)
 }
 
-// savepoint returns a copy of p that later changes do not affect.
-func (p *deferredConstraints) savepoint() deferredConstraints {
-	p.checks.Clip()
-	return *p
+// rollbackTo restores an earlier copy of p. Later copies become invalid.
+func (p *deferredConstraints) rollbackTo(saved deferredConstraints) {
+	*p = saved
+	p.checks.DropLater()
 }

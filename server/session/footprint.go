@@ -43,7 +43,7 @@ func (s *Session) footprint() budget.Footprint {
 	_, temporary := s.temp.Bytes()
 	f.Fixed += a.input + a.output + a.settings + temporary + int64(
 		lockSize*s.locks.Len()+
-			channelSize*len(s.listening.Channels())+entrySize*len(s.failedTables))
+			channelSize*s.listening.Len()+entrySize*len(s.failedTables))
 
 	if s.fast != nil {
 		f.Cached += int64(sequenceSize * len(s.fast.named.known))
@@ -77,7 +77,7 @@ func (t *transaction) footprint() int64 {
 }
 
 // savepointBytes returns the total size of the transaction's savepoints if p is added to them. A savepoint keeps
-// the current settings and deferred checks alive, but shares them with the previous savepoint if they are unchanged.
+// the current settings and deferred checks alive, but shares them with the previous savepoint where possible.
 func (s *Session) savepointBytes(p *savepoint) int64 {
 	var last savepoint
 	if n := len(s.tx.savepoints); n > 0 {
@@ -88,7 +88,7 @@ func (s *Session) savepointBytes(p *savepoint) int64 {
 	if p.settingsVersion != last.settingsVersion {
 		bytes += s.settings.Bytes()
 	}
-	if p.deferred.checks.Len() != last.deferred.checks.Len() {
+	if !p.deferred.checks.Shares(&last.deferred.checks) {
 		bytes += int64(checkRefSize * p.deferred.checks.Len())
 	}
 	if s.tx.overlay != nil {

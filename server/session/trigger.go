@@ -28,13 +28,13 @@ func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, 
 	}
 
 	undo := s.internalSavepoint()
-	deferred := s.tx.deferred.savepoint()
+	deferred := s.tx.deferred
 	err = run()
 	if !r.OmitsTrigger(err) {
 		return false, err
 	}
 
 	undo()
-	s.tx.deferred = deferred
+	s.tx.deferred.rollbackTo(deferred)
 	return true, nil
 }

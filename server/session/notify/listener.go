@@ -10,13 +10,16 @@ import (
 
 // Listener holds one session's subscriptions and its read position in the queue.
 type Listener struct {
-	queue     *Queue
-	archive   Archive
-	database  engine.OID
-	wake      func()
-	end       func(reason *sqlstate.Error)
-	waiting   atomic.Bool // Whether the listener has an entry to read; can be checked without a lock.
-	committed []string    // Result of Subscriptions.Channels. Only the session's goroutine uses it.
+	queue    *Queue
+	archive  Archive
+	database engine.OID
+	wake     func()
+	end      func(reason *sqlstate.Error)
+	waiting  atomic.Bool // Whether the listener has an entry to read; can be checked without a lock.
+
+	// Only the session's goroutine uses these two fields.
+	committed map[string]uint64 // Serial number of each committed subscription.
+	serial    uint64            // The last serial number.
 
 	// The fields below are guarded by Queue.mu.
 	channels map[string]uint64 // Queue offset at which the subscription to each channel started.

@@ -1,6 +1,8 @@
 package notify
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"seqd/engine"
@@ -13,8 +15,18 @@ type Subscriptions struct {
 	listener *Listener // Created by the session's first LISTEN.
 }
 
-// Channels returns the committed subscriptions, oldest first. The caller must not modify the result.
+// Channels returns the committed subscriptions, oldest first.
 func (s *Subscriptions) Channels() []string {
+	serials := s.committed()
+	return slices.SortedFunc(maps.Keys(serials), func(a, b string) int { return cmp.Compare(serials[a], serials[b]) })
+}
+
+// Len returns the number of committed subscriptions.
+func (s *Subscriptions) Len() int { return len(s.committed()) }
+
+func (s *Subscriptions) has(channel string) bool { return s.committed()[channel] != 0 }
+
+func (s *Subscriptions) committed() map[string]uint64 {
 	if s.listener == nil {
 		return nil
 	}
@@ -41,7 +53,7 @@ const maxChannels = 100_000
 
 // Listen executes LISTEN, or UNLISTEN if the last argument is true.
 func (s *Subscriptions) Listen(p *Pending, channel string, end bool) error {
-	known := len(s.Channels()) + len(p.actions)
+	known := s.Len() + len(p.actions)
 	if known == 0 && end {
 		return nil
 	}
@@ -54,29 +66,12 @@ func (s *Subscriptions) Listen(p *Pending, channel string, end bool) error {
 	return nil
 }
 
-// channelsAfterCommit returns the channels that the session will listen on if the transaction commits.
-func (s *Subscriptions) channelsAfterCommit(p *Pending) []string {
-	channels := slices.Clone(s.Channels())
-	for _, a := range p.actions {
-		switch {
-		case a.channel == "":
-			channels = nil
-		case a.end:
-			channels = slices.DeleteFunc(channels, func(c string) bool { return c == a.channel })
-		case !slices.Contains(channels, a.channel):
-			channels = append(channels, a.channel)
-		}
-	}
-
-	return channels
-}
-
 // Adds reports whether the transaction listens on a new channel.
 func (s *Subscriptions) Adds(p *Pending) bool { return len(s.added(p)) > 0 }
 
 func (s *Subscriptions) added(p *Pending) (channels []string) {
 	for _, a := range p.actions {
-		if !a.end && !slices.Contains(s.Channels(), a.channel) {
+		if !a.end && !s.has(a.channel) {
 			channels = append(channels, a.channel)
 		}
 	}
@@ -99,15 +94,31 @@ func (s *Subscriptions) Commit(p *Pending) {
 		return
 	}
 
-	before := s.Channels()
-	s.listener.committed = s.channelsAfterCommit(p)
-	if !slices.ContainsFunc(p.actions, func(a listenAction) bool { return a.end }) {
-		return
+	l := s.listener
+	var ended []string
+	for _, a := range p.actions {
+		switch {
+		case a.channel == "":
+			ended = slices.AppendSeq(ended, maps.Keys(l.committed))
+			l.committed = nil
+		case a.end:
+			ended = append(ended, a.channel)
+			delete(l.committed, a.channel)
+		case !s.has(a.channel):
+			if l.committed == nil {
+				l.committed = map[string]uint64{}
+			}
+			l.serial++
+			l.committed[a.channel] = l.serial
+		}
 	}
 
-	s.listener.Unlisten(slices.DeleteFunc(slices.Concat(before, p.begun), func(c string) bool {
-		return slices.Contains(s.Channels(), c)
-	}))
+	if len(l.committed) == 0 {
+		l.committed = nil // A map does not shrink.
+	}
+	if len(ended) > 0 {
+		l.Unlisten(slices.DeleteFunc(ended, s.has)) // A later LISTEN cancels an UNLISTEN.
+	}
 }
 
 // Abort reverts Prepare when the transaction aborts.

@@ -96,8 +96,18 @@ func (d *DeferredChecks) Len() int { return len(d.list) }
 // Bytes returns the approximate memory use of the pending checks.
 func (d *DeferredChecks) Bytes() int64 { return d.bytes }
 
-// Clip ensures that later changes to d do not affect a copy of d.
-func (d *DeferredChecks) Clip() { d.list = slices.Clip(d.list) }
+// Shares reports whether two versions of the list use the same array.
+func (d *DeferredChecks) Shares(other *DeferredChecks) bool {
+	return len(d.list) > 0 && len(other.list) > 0 && &d.list[0] == &other.list[0]
+}
+
+// DropLater frees the checks that were added after the copy d was made. Later copies become invalid.
+func (d *DeferredChecks) DropLater() {
+	later := d.list[len(d.list):cap(d.list)]
+	for i := 0; i < len(later) && later[i].checkTarget != nil; i++ {
+		later[i] = deferredCheck{}
+	}
+}
 
 // HasTable reports whether a check is pending for a row of the table.
 func (d *DeferredChecks) HasTable(table engine.OID) bool {
