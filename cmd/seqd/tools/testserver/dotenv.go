@@ -18,20 +18,20 @@ type dotenv struct {
 	// strict has the lines NAME=VALUE, which every library reads. Only these decide what is redirected. Any other line
 	// could make an address look complete, and so leave it in effect for a library that ignores that line.
 	strict []variable
-	// lenient also has the lines NAME: VALUE, and those that end in a lone CR, as npm's dotenv does. It adds warnings.
+	// lenient also has what npm's dotenv reads: NAME: VALUE, lines that end in a lone CR, names with dots or hyphens, and
+	// assignments of several lines. It only adds warnings.
 	lenient []variable
 }
 
+// These patterns match an assignment. Their submatches are the name, and the value in one of its three forms.
 var (
-	strictAssignment  = assignment(`[ \t]*=`)
-	lenientAssignment = assignment(`[ \t]*=|:[ \t]`)
+	strictAssignment = regexp.MustCompile(
+		`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
+	lenientAssignment = regexp.MustCompile(`(?m)^[\x{FEFF}\pZ\t]*(?:export[ \t]+)?([\w.-]+)(?:\s*=|:\n?[ \t])` +
+		`(?:\s*(?:"([^"]*)"|'([^']*)')[ \t]*(?:#.*)?|(.*?)(?:[ \t]+#.*)?)$`)
 )
 
-// assignment returns the pattern of a line. Its submatches are the name, and the value in one of its three forms.
-func assignment(separator string) *regexp.Regexp {
-	return regexp.MustCompile(`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)(?:` + separator + `)` +
-		`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
-}
+var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // readDotenv returns the variables in the files of a directory. If the strict reading finds none, it also searches the
 // parents up to the root of the repository, as some of the libraries do.
@@ -61,11 +61,11 @@ func (d *dotenv) read(path string) {
 	text := string(content)
 
 	d.strict = append(d.strict, findVariables(strictAssignment, text, path)...)
-	d.lenient = append(d.lenient, findVariables(lenientAssignment, strings.ReplaceAll(text, "\r", "\n"), path)...)
+	d.lenient = append(d.lenient, findVariables(lenientAssignment, toLineFeeds.Replace(text), path)...)
 }
 
-func findVariables(line *regexp.Regexp, text, path string) (variables []variable) {
-	for _, m := range line.FindAllStringSubmatch(text, -1) {
+func findVariables(assignment *regexp.Regexp, text, path string) (variables []variable) {
+	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
 		value := strings.TrimSpace(m[2] + m[3] + m[4])
 		variables = append(variables, variable{name: m[1], value: value, file: path})
 	}

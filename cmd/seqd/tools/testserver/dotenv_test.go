@@ -44,6 +44,9 @@ func TestLenientLinesOnlyWarn(t *testing.T) {
 		{text: "DB_HOST: 127.0.0.2", warned: "DB_HOST"},
 		{text: "DB_PORT: 5432", warned: "DB_PORT"},
 		{text: "PGSERVICE: live\nPGHOSTADDR: 127.0.0.2", warned: "PGSERVICE PGHOSTADDR"},
+		{text: "reports.url=" + url + "\nmy-url: " + url, warned: "reports.url my-url"},
+		{text: "A:\r\n  " + url + "\nB=\n'" + url + "'\nC=\"\n" + url + "\"\n\u00a0D\n=" + url, warned: "A B C D"},
+		{text: "QUOTE='tis\nA: " + url + "\nB='b'", warned: "A"},
 		{text: "A=" + url + "\nA: unused", warned: "A"},
 
 		{text: "DB_HOST=127.0.0.2\nDB_NAME: live", redirected: "DB_HOST DB_NAME"},
@@ -53,6 +56,8 @@ func TestLenientLinesOnlyWarn(t *testing.T) {
 
 		{text: "DATABASE_URL: " + url + "\nPGHOST: 127.0.0.2\nPGHOSTADDR: 127.0.0.1\nPGSERVICE: "},
 		{text: "# A: " + url + "\r# B=" + url},
+		{text: "PGHOSTADDR: ${PGHOST}"},
+		{text: "Database:\nDATABASE_URL=" + url + "\nEMPTY=\nDATABASE_URL='" + url + "'"},
 		{text: "MODE=test\rDATABASE_URL=" + url},
 		{text: url + "\nA:" + url},
 		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 3306\nPOSTGRES_PORT: 5432\nREDIS_URL: redis://127.0.0.2"},
@@ -80,6 +85,14 @@ func TestLenientLinesOnlyWarn(t *testing.T) {
 				t.Errorf("%q: the remedy for %s has no effect", c.text, name)
 			}
 		}
+	}
+}
+
+// TestExportedServiceHidesNoWarning covers the variables that seqd run removes, so that the file's values take effect.
+func TestExportedServiceHidesNoWarning(t *testing.T) {
+	files := filesWith(t, "", "PGSERVICE: live\nPGHOSTADDR: 127.0.0.2")
+	if _, warned := redirect(files, []string{"PGSERVICE=test", "PGHOSTADDR=127.0.0.3"}); len(warned) != 2 {
+		t.Errorf("got warnings about %q, want both variables", warned)
 	}
 }
 

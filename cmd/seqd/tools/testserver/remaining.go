@@ -21,6 +21,8 @@ func (d dotenv) remaining(environment []string, set overrides, command []string)
 	named := map[string]bool{}
 	for _, reading := range [][]variable{strict, d.lenient} {
 		s := newSources(environment, reading)
+		s.inherited = slices.DeleteFunc(s.inherited, variable.isLibpq) // The command does not inherit these.
+
 		for _, v := range s.dotenv {
 			if named[v.name] || !s.choosesServer(v, set) {
 				continue
@@ -45,15 +47,15 @@ func (d dotenv) remaining(environment []string, set overrides, command []string)
 
 // choosesServer reports whether a variable in a file names a server, and the command's environment does not override it.
 func (s sources) choosesServer(v variable, set overrides) bool {
-	if set[v.name] != "" || v.value == "" {
+	if set[v.name] != "" || s.inherits(v.name) || v.value == "" {
 		return false
 	}
-	if v.isLibpq() {
-		return v.name == "PGSERVICE" || (v.name == "PGHOSTADDR" && v.value != host) // These two override PGHOST.
+	if v.isLibpq() { // Only these two override PGHOST.
+		return v.name == "PGSERVICE" || (v.name == "PGHOSTADDR" && s.expand(v.value, set) != host)
 	}
 
 	prefix, _ := v.serverPart()
-	return !s.inherits(v.name) && (prefix != "" || v.isAddress())
+	return prefix != "" || v.isAddress()
 }
 
 // preferring returns the sources in which one file takes precedence over the others.
@@ -70,6 +72,10 @@ func (s sources) remedy(v variable, set overrides, command []string) string {
 	}
 
 	export := "export " + v.name + " with the same value before you start seqd run"
+	if strings.ContainsAny(v.name, ".-") { // A shell cannot export such a name, and may remove it from the environment.
+		export = "give it a name without dots and hyphens, and export it before you start seqd run"
+	}
+
 	if s.isRealAddress(v, set) && !s.changes(command, v.name) {
 		return export
 	}
@@ -93,7 +99,7 @@ func (s sources) remedy(v variable, set overrides, command []string) string {
 
 // changes reports whether a command gives a variable another value, in the arguments of env or of a shell.
 func (s sources) changes(command []string, name string) bool {
-	lastAssignment := regexp.MustCompile(`(?s)^(?:.*[\s;&|(])?` + name + `=["']?(.*)`)
+	lastAssignment := regexp.MustCompile(`(?s)^(?:.*[\s;&|(])?` + regexp.QuoteMeta(name) + `=["']?(.*)`)
 	m := lastAssignment.FindStringSubmatch(strings.Join(command, " "))
 	if m == nil {
 		return false
