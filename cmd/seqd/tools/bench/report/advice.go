@@ -112,7 +112,7 @@ func (v *page) otherRuns(d decision) []fact {
 		return nil
 	}
 
-	return []fact{{"Other runs", fmt.Sprintf("The gain from one size to another may be between %s and %s, where either size is acceptable, so another run may recommend %s.",
+	return []fact{{"Other runs", fmt.Sprintf("The measurements do not rule out a gain of %s to %s between two sizes. In that range, either size is acceptable, so another run may recommend %s.",
 		percent(decide.MinGain), percent(decide.MaxGain), others)}}
 }
 
@@ -313,8 +313,8 @@ func (v *page) describeDoubt(d decision) string {
 		text += fmt.Sprintf("The gain of %s is %s (%s). ", v.cache(d, d.size), change(own.Ratio, math.Round), span(own))
 	}
 
-	text += "A size below " + v.cache(d, d.size) +
-		" is clearly slower or gains little, but the measurements are too noisy to choose among the others."
+	text += fmt.Sprintf("A larger size is more than %s faster than %s, but the measurements are too noisy to choose one.",
+		percent(decide.MinGain), v.cache(d, 0))
 	if d.limit < len(d.points)-1 {
 		text += fmt.Sprintf(" A size above %s gains at most another %.0f%%.", v.cache(d, d.limit), 100*decide.MaxGain)
 	}

@@ -126,14 +126,14 @@ func TestAdvice(t *testing.T) {
 		{"only a lower bound",
 			throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
 			"Use at least CACHE 4",
-			[]string{"A size below CACHE 4 is clearly slower", "With CACHE 4, up to 3 each time", "--time-limit"}},
+			[]string{"more than 10% faster than CACHE 1", "With CACHE 4, up to 3 each time", "--time-limit"}},
 		{"only an upper bound",
 			throughput(func(p result.Point, round int) float64 { return above(p, 1, swing(round)) }),
 			"Inconclusive; keep CACHE 1 for now", []string{"too noisy", "either size is acceptable"}},
 		{"both bounds", throughput(func(p result.Point, round int) float64 {
 			return above(p, 1, 3) * above(p, 4, swing(round)) * above(p, 16, swing(round))
 		}),
-			"Use CACHE 4 to 64", []string{"clearly slower", "A size above CACHE 64"}},
+			"Use CACHE 4 to 64", []string{"more than 10% faster", "A size above CACHE 64"}},
 		{"noise", noise(1.3), "Inconclusive; keep CACHE 1 for now",
 			[]string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
 		{"heavy noise", noise(3), "Inconclusive; keep CACHE 1 for now", []string{"too noisy", "Stop other work"}},
