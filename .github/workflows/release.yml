@@ -97,4 +97,6 @@ jobs:
           # Only Docker's format keeps the health check.
           podman manifest push --all --format v2s2 localhost/release "docker://$IMAGE"
       - name: Publish the release
-        run: gh release edit "$TAG" --draft=false
+        env:
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
+        run: gh release edit "$TAG" --draft=false --prerelease="$PRERELEASE"
