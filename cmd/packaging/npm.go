@@ -12,6 +12,9 @@ import (
 //go:embed npm-launcher.sh
 var npmLauncher []byte
 
+// launcherPath ends in .bin, because Yarn would otherwise run the launcher as JavaScript.
+const launcherPath = "bin/seqd.bin"
+
 // npmManifest is the file package.json.
 type npmManifest struct {
 	Name        string            `json:"name"`
@@ -21,6 +24,7 @@ type npmManifest struct {
 	Private     bool              `json:"private"`
 	OS          []string          `json:"os"`
 	Bin         map[string]string `json:"bin"`
+	Unplugged   bool              `json:"preferUnplugged"`
 }
 
 // packNPM returns a single package with all binaries, so that one line in a project's package.json serves every
@@ -33,7 +37,8 @@ func packNPM(r *release, binaries []binary) ([]artifact.File, error) {
 		License:     license,
 		Private:     true,               // The project does not own this name in any registry.
 		OS:          []string{"!win32"}, // Windows cannot run the launcher, which rejects the other unsupported systems.
-		Bin:         map[string]string{"seqd": "bin/seqd"},
+		Bin:         map[string]string{"seqd": launcherPath},
+		Unplugged:   true, // Yarn would otherwise keep the binaries in a zip archive.
 	}, "", "  ")
 	if err != nil {
 		return nil, err
@@ -41,7 +46,7 @@ func packNPM(r *release, binaries []binary) ([]artifact.File, error) {
 
 	files := []artifact.File{
 		{Path: "package.json", Mode: 0o644, Body: append(manifest, '\n')},
-		{Path: "bin/seqd", Mode: 0o755, Body: npmLauncher},
+		{Path: launcherPath, Mode: 0o755, Body: npmLauncher},
 	}
 
 	var programs [][]byte

@@ -15,8 +15,8 @@ import (
 func installLauncher(t *testing.T, platforms ...string) string {
 	dir := filepath.Join(t.TempDir(), "my project")
 	files := map[string]string{
-		"node_modules/seqd/bin/seqd": string(npmLauncher),
-		"fake/uname":                 "#!/bin/sh\necho \"$UNAME\"",
+		"node_modules/seqd/bin/seqd.bin": string(npmLauncher),
+		"fake/uname":                     "#!/bin/sh\necho \"$UNAME\"",
 	}
 	for _, platform := range platforms {
 		file := "node_modules/seqd/libexec/" + strings.ReplaceAll(platform, "/", "-") + "/seqd"
@@ -29,7 +29,7 @@ func installLauncher(t *testing.T, platforms ...string) string {
 	}
 
 	must.OK(t, os.Mkdir(dir+"/node_modules/.bin", 0o755))
-	must.OK(t, os.Symlink("../seqd/bin/seqd", dir+"/node_modules/.bin/seqd"))
+	must.OK(t, os.Symlink("../seqd/bin/seqd.bin", dir+"/node_modules/.bin/seqd"))
 	return dir
 }
 
@@ -73,7 +73,7 @@ func TestLauncherFollowsLinks(t *testing.T) {
 
 	for _, command := range []string{
 		"node_modules/.bin/seqd",
-		"node_modules/seqd/bin/seqd",
+		"node_modules/seqd/bin/seqd.bin",
 		"./absolute",
 		"tools/seqd",
 		`PATH="$PATH:$PWD/node_modules/.bin"; cd /; seqd`,

@@ -126,6 +126,13 @@ func TestNPMPackage(t *testing.T) {
 
 	p.getsValue(commands)
 	p.hasLicenses("node_modules/seqd")
+
+	const fields = "[p.private, p.os, p.scripts, p.dependencies, p.main]"
+	got := p.run(`node -p 'const p = require("seqd/package.json"); JSON.stringify(` + fields + `)'`)
+	if want := `[true,["!win32"],null,null,null]`; got != want {
+		t.Errorf("%s: got %s, want %s", fields, got, want)
+	}
+
 	p.getsValue("rm -r node_modules ~/.npm", "npm ci --offline --no-audit --ignore-scripts", "npm test")
 
 	// npm itself loses some signals, so these tests do not go through npm test.
@@ -145,7 +152,7 @@ func passesTestsOfRun(t *testing.T, launcher string) {
 
 	out, err := cmd.CombinedOutput()
 	for _, name := range tests {
-		if !strings.Contains(string(out), fmt.Sprintf("--- PASS: %s (", name)) {
+		if err != nil || !strings.Contains(string(out), fmt.Sprintf("--- PASS: %s (", name)) {
 			t.Fatalf("%s did not pass with the launcher: %v\n%s", name, err, out)
 		}
 	}
