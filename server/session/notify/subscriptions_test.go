@@ -3,6 +3,7 @@ package notify
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -57,5 +58,33 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 			t.Errorf("after LISTEN %s: the session has %v and the queue %v, want %v",
 				c.listen, s.Channels(), queued, c.want)
 		}
+	}
+}
+
+// BenchmarkListenAndUnlisten reports the time for each channel, which must hardly depend on their number.
+func BenchmarkListenAndUnlisten(b *testing.B) {
+	open := func() *Listener {
+		return New().Listener(engine.PostgresDatabase, noArchive{}, func() {}, func(*sqlstate.Error) {})
+	}
+
+	for _, channels := range []int{4_000, 40_000} {
+		b.Run(strconv.Itoa(channels), func(b *testing.B) {
+			var s Subscriptions
+			defer s.Close()
+
+			for b.Loop() {
+				for _, unlisten := range []bool{false, true} {
+					p := new(Pending)
+					for i := range channels {
+						must.OK(b, s.Listen(p, strconv.Itoa(i), unlisten))
+					}
+
+					s.Prepare(p, open)
+					s.Commit(p)
+				}
+			}
+
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*channels), "ns/channel")
+		})
 	}
 }
