@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -15,6 +17,7 @@ import (
 type Malformed struct {
 	Type byte // the message type byte
 	Err  *sqlstate.Error
+	body []byte // nil if it was discarded
 }
 
 // Error implements error.
@@ -34,8 +37,23 @@ func (m *Malformed) Extended() bool {
 	return false
 }
 
-// CopyData reports whether the message is a CopyData message.
-func (m *Malformed) CopyData() bool { return m.Type == 'd' }
+// PartOfCopy reports whether the message is a CopyData, CopyDone or CopyFail message.
+func (m *Malformed) PartOfCopy() bool { return m.Type == 'd' || m.Type == 'c' || m.Type == 'f' }
+
+// SQL returns the text of a Query or Parse message, with a replacement for invalid UTF-8, and "" for any other message.
+// known is false if the body was discarded. SQL must be called before the next Receive.
+func (m *Malformed) SQL() (sql string, known bool) {
+	var text []byte
+	switch m.Type {
+	case 'Q':
+		text = m.body
+	case 'P':
+		_, text, _ = bytes.Cut(m.body, []byte{0}) // The name of the statement comes first.
+	}
+
+	text, _, _ = bytes.Cut(text, []byte{0})
+	return strings.ToValidUTF8(string(text), "\uFFFD"), m.body != nil
+}
 
 // Receive returns the next message. The message and the slices that it contains, such as the parameters of a Bind,
 // are valid only until the next Receive. Strings may be retained. They are always valid UTF-8, but parameter values
@@ -55,7 +73,7 @@ func (c *Conn) Receive() (pgproto3.FrontendMessage, error) {
 
 	msg, bad := c.decode(typ, body)
 	if bad != nil {
-		return nil, &Malformed{Type: typ, Err: bad}
+		return nil, &Malformed{Type: typ, Err: bad, body: body}
 	}
 
 	return msg, nil

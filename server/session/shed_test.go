@@ -152,9 +152,10 @@ type discardingConn struct {
 
 type discarded struct{ error }
 
-func (discarded) Extended() bool  { return false }
-func (discarded) CopyData() bool  { return false }
-func (d discarded) Unwrap() error { return d.error }
+func (discarded) Extended() bool      { return false }
+func (discarded) PartOfCopy() bool    { return false }
+func (discarded) SQL() (string, bool) { return "", false }
+func (d discarded) Unwrap() error     { return d.error }
 
 func (*discardingConn) Receive() (pgproto3.FrontendMessage, error) {
 	return nil, discarded{sqlstate.New(sqlstate.OutOfMemory, "out of memory")}

@@ -115,11 +115,11 @@ func (r *skippedRows) hasCorruptEndMarker(data []byte) bool {
 	return found
 }
 
-// malformed is the error of Conn.Receive for a message that cannot be decoded or does not fit in memory. The connection
+// malformed is the error of Conn.Receive for a message that cannot be decoded or exceeds a limit. The connection
 // remains usable.
 type malformed interface {
 	error
-	CopyData() bool
+	PartOfCopy() bool
 	Unwrap() error
 }
 
