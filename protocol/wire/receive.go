@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 )
 
@@ -17,7 +18,9 @@ import (
 type Malformed struct {
 	Type byte // the message type byte
 	Err  *sqlstate.Error
-	body []byte // nil if it was discarded
+
+	body     []byte            // nil if it was discarded
+	encoding *charset.Encoding // of the body; nil for UTF-8
 }
 
 // Error implements error.
@@ -52,6 +55,11 @@ func (m *Malformed) SQL() (sql string, known bool) {
 	}
 
 	text, _, _ = bytes.Cut(text, []byte{0})
+	if m.encoding != nil {
+		valid, n, _ := m.encoding.DecodePrefix(nil, text) // Err describes the rest.
+		text = append(valid, text[n:]...)
+	}
+
 	return strings.ToValidUTF8(string(text), "\uFFFD"), m.body != nil
 }
 
@@ -73,7 +81,7 @@ func (c *Conn) Receive() (pgproto3.FrontendMessage, error) {
 
 	msg, bad := c.decode(typ, body)
 	if bad != nil {
-		return nil, &Malformed{Type: typ, Err: bad, body: body}
+		return nil, &Malformed{Type: typ, Err: bad, body: body, encoding: c.encoding}
 	}
 
 	return msg, nil

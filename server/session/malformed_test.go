@@ -9,14 +9,14 @@ import (
 	"seqd/protocol/wire"
 )
 
+const enterDumpMode = "SET check_function_bodies = false;"
+
 // TestMalformedMessageInDump checks that no sequence can be set from a table whose rows were in a rejected message.
 func TestMalformedMessageInDump(t *testing.T) {
 	const (
-		dump    = "SET check_function_bodies = false"
-		invalid = "INSERT INTO t VALUES (2, '\xff')"
-		setval  = "SELECT setval('t_id_seq', max(id)) FROM t"
+		invalid = "INSERT INTO café VALUES (2, '\xff')"
+		setval  = "SELECT setval('café_id_seq', max(id)) FROM café"
 	)
-	tooLong := query("INSERT INTO t VALUES (2, '" + strings.Repeat("x", wire.DefaultMaxMessageSize) + "')")
 
 	for name, c := range map[string]struct {
 		before     string
@@ -24,16 +24,17 @@ func TestMalformedMessageInDump(t *testing.T) {
 		code       string
 		incomplete bool
 	}{
-		"too long":                 {dump, tooLong, "54000", true},
-		"invalid":                  {dump, query(invalid), "22021", true},
-		"invalid Parse":            {dump, messages{&pgproto3.Parse{Query: invalid}, &pgproto3.Sync{}}, "22021", true},
-		"invalid comment":          {dump, query("COMMENT ON TABLE t IS '\xff'"), "22021", false},
-		"too long, outside a dump": {"SELECT", tooLong, "54000", false},
+		"Query": {enterDumpMode, query(invalid), "22021", true},
+		"Parse": {enterDumpMode, messages{&pgproto3.Parse{Query: invalid}, &pgproto3.Sync{}}, "22021", true},
+		"other encoding": {enterDumpMode + "SET client_encoding = WIN1252",
+			query("INSERT INTO caf\xe9 VALUES (2, '\x81')"), "22P05", true},
+		"no rows":        {enterDumpMode, query("COMMENT ON TABLE café IS '\xff'"), "22021", false},
+		"outside a dump": {"SELECT", query(invalid), "22021", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			addr := startServer(t).Addr()
 			loader := connect(t, addr)
-			loader.exec("CREATE TABLE t (id serial, note text); INSERT INTO t VALUES (1)")
+			loader.exec("CREATE TABLE café (id serial, note text); INSERT INTO café VALUES (1)")
 			loader.exec(c.before)
 			loader.onlyFails(c.in, c.code)
 
@@ -43,6 +44,23 @@ func TestMalformedMessageInDump(t *testing.T) {
 				other.exec(setval)
 			}
 		})
+	}
+}
+
+func TestTooLongMessageStopsOnlyADump(t *testing.T) {
+	tooLong := query(strings.Repeat(" ", wire.DefaultMaxMessageSize))
+
+	client := connect(t, startServer(t).Addr())
+	if got := client.ask(tooLong).code; got != "54000" {
+		t.Errorf("got %q, want 54000", got)
+	}
+
+	client.exec(enterDumpMode)
+	client.start(tooLong)
+
+	msg, err := client.frontend.Receive()
+	if e, ok := msg.(*pgproto3.ErrorResponse); !ok || e.Severity != "FATAL" || e.Code != "54000" {
+		t.Errorf("in a dump: got %+v and %v, want FATAL 54000", msg, err)
 	}
 }
 

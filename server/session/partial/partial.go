@@ -212,7 +212,8 @@ func (t Tracker) Unparsed(m *meter.Meter, sql string, literals parser.Strings, e
 
 	found := false
 	note := func(name parser.RangeVar) {
-		t.failedToFill(name, err)
+		// The columns are unknown. A COPY without a column list stands for a statement that supplies all of them.
+		t.Failed(&parser.CopyStmt{Relation: &name, From: true}, err)
 		found = true
 	}
 	if parser.LoadTargets(m, sql, literals, note) == nil {
@@ -222,28 +223,14 @@ func (t Tracker) Unparsed(m *meter.Meter, sql string, literals parser.Strings, e
 	head := strings.ToValidUTF8(sql[:min(len(sql), unmeteredScan)], "")
 	_ = parser.LoadTargets(nil, head, literals, note) // Only a Meter can stop it.
 
-	if first, later := parser.MayLoad(sql); later || (first && !found) {
-		t.Unread(err)
-	}
-}
-
-// Unread calls Failed for every table, because a statement whose targets are unknown has failed.
-func (t Tracker) Unread(err error) {
 	db := t.Session.Database()
-	if db == nil || t.Session.ReadOnly() {
-		return
-	}
-
-	for table := range db.Tables {
-		if schema, ok := db.SchemaByOID(table.Schema); ok && table.View == nil {
-			t.failedToFill(parser.RangeVar{Schema: schema.Name, Name: table.Name}, err)
+	if first, later := parser.MayLoad(sql); (later || (first && !found)) && db != nil {
+		for table := range db.Tables {
+			if schema, ok := db.SchemaByOID(table.Schema); ok && table.View == nil {
+				note(parser.RangeVar{Schema: schema.Name, Name: table.Name})
+			}
 		}
 	}
-}
-
-// failedToFill calls Failed for a statement whose columns are unknown. A COPY without a column list supplies them all.
-func (t Tracker) failedToFill(name parser.RangeVar, err error) {
-	t.Failed(&parser.CopyStmt{Relation: &name, From: true}, err)
 }
 
 // ChildFailed marks the parents of a table that a dump has failed to create. It ignores other statements.
