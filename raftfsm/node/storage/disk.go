@@ -85,13 +85,16 @@ func (d *Disk) queryAndUnlock() {
 	defer d.mu.Unlock()
 
 	began := time.Now()
-	d.queries.run(func() {
-		free, total, err := d.free()
-		d.full.Store(err == nil && free < min(reserveBytes, total/reserveFraction))
-	})
+	d.queries.run(d.query)
 
 	d.checked = time.Now()
 	d.slow = d.checked.Sub(began) >= spaceCheckInterval
+}
+
+// query asks the file system whether it is full, and stores the result.
+func (d *Disk) query() {
+	free, total, err := d.free()
+	d.full.Store(err == nil && free < min(reserveBytes, total/reserveFraction))
 }
 
 // WasFull reports whether the latest check found too little free space.

@@ -132,3 +132,26 @@ func TestSpaceIsReserved(t *testing.T) {
 		}
 	}
 }
+
+// TestFullDiskIsKnownDuringFirstCheck matters because a node decides at its start whether to announce that it is ready.
+func TestFullDiskIsKnownDuringFirstCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Open(t.TempDir(), Config{FreeSpace: func() (uint64, uint64, error) {
+			time.Sleep(time.Millisecond)
+			return 0, 1 << 40, nil
+		}})
+		must.OK(t, err)
+		defer s.Close()
+
+		results := make(chan error)
+		for range 2 {
+			go func() { results <- s.Disk.Check() }()
+		}
+
+		for range 2 {
+			if err := <-results; sqlstate.CodeOf(err) != sqlstate.DiskFull {
+				t.Errorf("got %v, want 53100 (disk_full)", err)
+			}
+		}
+	})
+}
