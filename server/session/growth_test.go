@@ -19,6 +19,7 @@ func TestCollectionsAreNotCopied(t *testing.T) {
 		"pending NOTIFY":  {"", "NOTIFY c#;", "SAVEPOINT s; NOTIFY d; ROLLBACK TO s; RELEASE s;"},
 		"settings":        {"", "SET a.b# = 1;", ""},
 		"deferred checks": {tables, "INSERT INTO c VALUES (1), (1), (1), (1);", "SAVEPOINT s; RELEASE s;"},
+		"SET CONSTRAINTS": {tables, "INSERT INTO c VALUES (1), (1), (1), (1);", "SET CONSTRAINTS p_pkey IMMEDIATE;"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := connect(t, startServer(t).Addr())

@@ -117,9 +117,14 @@ func (d *DeferredChecks) HasTable(table engine.OID) bool {
 // Run runs and removes the pending checks, except those of the constraints for which keep returns true. If a check
 // fails, no check is removed.
 func (d *DeferredChecks) Run(s Session, keep func(*engine.Constraint) bool) error {
+	isDue := func(c deferredCheck) bool { return !keep(c.constraint) }
+	if !slices.ContainsFunc(d.list, isDue) {
+		return nil
+	}
+
 	var left DeferredChecks
 	for i := 0; i < len(d.list); i++ { // A check may append more checks.
-		if c := d.list[i]; keep(c.constraint) {
+		if c := d.list[i]; !isDue(c) {
 			left.push(c)
 		} else if err := c.run(s); err != nil {
 			return err
