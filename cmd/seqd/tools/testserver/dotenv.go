@@ -28,27 +28,31 @@ var (
 	strictAssignment = regexp.MustCompile(
 		`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
 	lenientAssignment = regexp.MustCompile(`(?m)^[\x{FEFF}\pZ\t]*(?:export[ \t]+)?([\w.-]+)(?:\s*=|:\n?[ \t])` +
-		`(?:\s*(?:"([^"]*)"|'([^']*)')[ \t]*(?:#.*)?|(.*?)(?:[ \t]+#.*)?)$`)
+		`(?:\s*(?:"((?:\\"|[^"])*)"|'((?:\\'|[^'])*)')[ \t]*(?:#.*)?|` +
+		`(.*?)(?:[ \t]+#.*|#[^@\n]*)?)$`) // A # before an @ is part of a password.
 )
 
 var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// readDotenv returns the variables in the files of a directory. If the strict reading finds none, it also searches the
-// parents up to the root of the repository, as some of the libraries do.
+// readDotenv returns the variables in the files of a directory. If a reading finds none, it continues in the parents up
+// to the root of the repository, as some of the libraries do.
 func readDotenv(dir string) (d dotenv) {
-	for {
-		for _, name := range dotenvNames {
-			d.read(filepath.Join(dir, name))
-		}
-
-		_, err := os.Stat(filepath.Join(dir, ".git"))
-		isRoot := err == nil || filepath.Dir(dir) == dir
-		if d.strict != nil || isRoot {
-			return d
-		}
-
-		dir = filepath.Dir(dir)
+	for _, name := range dotenvNames {
+		d.read(filepath.Join(dir, name))
 	}
+
+	_, err := os.Stat(filepath.Join(dir, ".git"))
+	isRoot := err == nil || filepath.Dir(dir) == dir
+	if d.strict != nil || isRoot {
+		return d
+	}
+
+	parent := readDotenv(filepath.Dir(dir))
+	if d.lenient != nil {
+		parent.lenient = d.lenient
+	}
+
+	return parent
 }
 
 // read adds the variables of a file, if it exists.

@@ -60,6 +60,10 @@ func TestLenientLinesOnlyWarn(t *testing.T) {
 		{text: "Database:\nDATABASE_URL=" + url + "\nEMPTY=\nDATABASE_URL='" + url + "'"},
 		{text: "MODE=test\rDATABASE_URL=" + url},
 		{text: url + "\nA:" + url},
+		{parent: "A: " + url, text: "A: postgres://${PGHOST}:${PGPORT}/x"},
+		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 3306#mysql"},
+		{text: "A=postgres://user:a#b@${PGHOST}:${PGPORT}/x"},
+		{text: "NOTE: \"say \\\"hello\\\"\nDB_HOST: 127.0.0.2\n\""},
 		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 3306\nPOSTGRES_PORT: 5432\nREDIS_URL: redis://127.0.0.2"},
 	} {
 		files := filesWith(t, c.parent, c.text)
