@@ -51,19 +51,42 @@ func (s *Subscriptions) Close() {
 // maxChannels limits the number of channels per session, because each one uses memory.
 const maxChannels = 100_000
 
-// Listen executes LISTEN, or UNLISTEN if the last argument is true.
+// Listen executes LISTEN, or UNLISTEN if the last argument is true. It records only commands that have an effect.
 func (s *Subscriptions) Listen(p *Pending, channel string, end bool) error {
-	known := s.Len() + len(p.actions)
-	if known == 0 && end {
+	total := s.lenAfterCommit(p)
+	switch {
+	case channel == "" && total > 0:
+		total = 0
+	case s.hasAfterCommit(p, channel) != end:
 		return nil
-	}
-	if known >= maxChannels && !end {
+	case end:
+		total--
+	case total < maxChannels:
+		total++
+	default:
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
 			"a session cannot listen on more than %d channels", maxChannels)
 	}
 
-	p.actions = append(p.actions, listenAction{channel, end})
+	p.addAction(listenAction{channel: channel, end: end, total: total})
 	return nil
+}
+
+// lenAfterCommit returns the number of subscriptions that the session will have if the transaction commits.
+func (s *Subscriptions) lenAfterCommit(p *Pending) int {
+	if len(p.actions) == 0 {
+		return s.Len()
+	}
+	return p.actions[len(p.actions)-1].total
+}
+
+// hasAfterCommit reports whether the session will listen on a channel if the transaction commits.
+func (s *Subscriptions) hasAfterCommit(p *Pending, channel string) bool {
+	latest := max(p.latest[channel], p.latest[""])
+	if latest == 0 {
+		return s.has(channel)
+	}
+	return !p.actions[latest-1].end
 }
 
 // Adds reports whether the transaction listens on a new channel.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -28,9 +29,12 @@ func TestPendingNotifications(t *testing.T) {
 	}
 }
 
+func newListener() *Listener {
+	return New().Listener(engine.PostgresDatabase, noArchive{}, func() {}, func(*sqlstate.Error) {})
+}
+
 // TestSubscriptionsFollowTransactions checks that LISTEN and UNLISTEN take effect only if their transaction commits.
 func TestSubscriptionsFollowTransactions(t *testing.T) {
-	q := New()
 	var s Subscriptions
 	defer s.Close()
 
@@ -48,11 +52,9 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 		must.OK(t, s.Listen(p, c.listen, false))
 		must.OK(t, s.Listen(p, c.unlisten, true))
 
-		s.Prepare(p, func() *Listener {
-			return q.Listener(engine.PostgresDatabase, noArchive{}, func() {}, func(*sqlstate.Error) {})
-		})
-
+		s.Prepare(p, newListener)
 		c.end(p)
+
 		queued := slices.Sorted(maps.Keys(s.listener.channels))
 		if !slices.Equal(s.Channels(), c.want) || !slices.Equal(queued, c.want) {
 			t.Errorf("after LISTEN %s: the session has %v and the queue %v, want %v",
@@ -61,12 +63,56 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 	}
 }
 
+// TestLimitCountsChannels checks that only a LISTEN that would exceed the limit fails, whatever precedes it in its
+// transaction. In the scripts, + is LISTEN, - is UNLISTEN, and parentheses enclose commands that are rolled back.
+func TestLimitCountsChannels(t *testing.T) {
+	var s Subscriptions
+	defer s.Close()
+
+	p := new(Pending)
+	for i := range maxChannels {
+		must.OK(t, s.Listen(p, strconv.Itoa(i), false))
+	}
+	s.Prepare(p, newListener)
+	s.Commit(p)
+
+	for script, fits := range map[string]bool{
+		"+a":                 false,
+		"+1":                 true,
+		"-1 +a +a":           true,
+		"-1 -1 +a +b":        false,
+		"-a +b":              false,
+		"-1 +a -a +1":        true,
+		"-1 +a +1":           false,
+		"- +1 +a +b":         true,
+		"( - ) +a":           false,
+		"( -1 ) -1 +a":       true,
+		"-1 ( +1 -1 ) -1 +a": true,
+		"-1 ( +1 ) +a +1":    false,
+	} {
+		p := new(Pending)
+		var savepoint Savepoint
+		var err error
+		for command := range strings.FieldsSeq(script) {
+			must.OK(t, err)
+			switch command {
+			case "(":
+				savepoint = p.Savepoint()
+			case ")":
+				p.RollbackTo(savepoint)
+			default:
+				err = s.Listen(p, command[1:], command[0] == '-')
+			}
+		}
+
+		if (err == nil) != fits {
+			t.Errorf("%s: got %v, want success: %v", script, err, fits)
+		}
+	}
+}
+
 // BenchmarkListenAndUnlisten reports the time for each channel, which must hardly depend on their number.
 func BenchmarkListenAndUnlisten(b *testing.B) {
-	open := func() *Listener {
-		return New().Listener(engine.PostgresDatabase, noArchive{}, func() {}, func(*sqlstate.Error) {})
-	}
-
 	for _, channels := range []int{4_000, 40_000} {
 		b.Run(strconv.Itoa(channels), func(b *testing.B) {
 			var s Subscriptions
@@ -79,7 +125,7 @@ func BenchmarkListenAndUnlisten(b *testing.B) {
 						must.OK(b, s.Listen(p, strconv.Itoa(i), unlisten))
 					}
 
-					s.Prepare(p, open)
+					s.Prepare(p, newListener)
 					s.Commit(p)
 				}
 			}
