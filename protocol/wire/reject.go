@@ -37,7 +37,7 @@ func (c *Conn) rejectTooLong(typ byte, length int) error {
 		if expired := !timer.Stop(); expired {
 			c.desynced = true
 			cause.Severity = sqlstate.SeverityFatal
-			return cause
+			return cause.WithDetail("seqd closes the connection, because the rest of the message arrives too slowly.")
 		}
 		if err != nil {
 			return err
