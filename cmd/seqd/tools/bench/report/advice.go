@@ -257,7 +257,7 @@ func (v *page) costs(d decision) []fact {
 	case c.outOfOrder > 0:
 		order = percent(c.outOfOrder) + " of the values were returned out of order."
 		if v.Points[d.points[0]].Cache == 1 && d.size > 0 {
-			order += " Only CACHE 1 keeps them in order."
+			order += " Only CACHE 1 guarantees their order."
 		}
 	case p.Cache > 1:
 		order += " With several concurrent sessions, expect values out of order."
