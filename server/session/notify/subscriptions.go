@@ -92,9 +92,10 @@ func (s *Subscriptions) hasAfterCommit(p *Pending, channel string) bool {
 // Adds reports whether the transaction listens on a new channel.
 func (s *Subscriptions) Adds(p *Pending) bool { return len(s.added(p)) > 0 }
 
+// added omits the channels that the transaction has left again, because maxChannels does not limit their number.
 func (s *Subscriptions) added(p *Pending) (channels []string) {
 	for _, a := range p.actions {
-		if !a.end && !s.has(a.channel) {
+		if !s.has(a.channel) && s.hasAfterCommit(p, a.channel) {
 			channels = append(channels, a.channel)
 		}
 	}

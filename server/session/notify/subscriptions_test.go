@@ -63,6 +63,17 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 	}
 }
 
+func TestChannelThatWasLeftIsNotAdded(t *testing.T) {
+	var s Subscriptions
+	p := new(Pending)
+	must.OK(t, s.Listen(p, "a", false))
+	must.OK(t, s.Listen(p, "a", true))
+
+	if s.Adds(p) {
+		t.Errorf("the commit would subscribe to %q", s.added(p))
+	}
+}
+
 // TestLimitCountsChannels checks that only a LISTEN that would exceed the limit fails, whatever precedes it in its
 // transaction. In the scripts, + is LISTEN, - is UNLISTEN, and parentheses enclose commands that are rolled back.
 func TestLimitCountsChannels(t *testing.T) {
