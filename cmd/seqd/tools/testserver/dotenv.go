@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -29,13 +30,13 @@ var (
 		`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
 	lenientAssignment = regexp.MustCompile(`(?m)^[\x{FEFF}\pZ\t]*(?:export[ \t]+)?([\w.-]+)(?:\s*=|:\n?[ \t])` +
 		`(?:\s*(?:"((?:\\"|[^"])*)"|'((?:\\'|[^'])*)')[ \t]*(?:#.*)?|` +
-		`(.*?)(?:[ \t]+#.*|#[^@\n]*)?)$`) // A # before an @ is part of a password.
+		`(.*?)(?:[ \t]+#.*|#[^@=\n]*)?)$`) // A # that is followed by @ or = may be part of a password.
 )
 
 var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// readDotenv returns the variables in the files of a directory. If a reading finds none, it continues in the parents up
-// to the root of the repository, as some of the libraries do.
+// readDotenv returns the variables in the files of a directory. If the strict reading finds none, it also searches the
+// parents up to the root of the repository, as some of the libraries do.
 func readDotenv(dir string) (d dotenv) {
 	for _, name := range dotenvNames {
 		d.read(filepath.Join(dir, name))
@@ -48,11 +49,13 @@ func readDotenv(dir string) (d dotenv) {
 	}
 
 	parent := readDotenv(filepath.Dir(dir))
-	if d.lenient != nil {
-		parent.lenient = d.lenient
+	overridden := map[string]bool{}
+	for _, v := range d.lenient {
+		overridden[v.name] = true
 	}
 
-	return parent
+	inherited := slices.DeleteFunc(parent.lenient, func(v variable) bool { return overridden[v.name] })
+	return dotenv{strict: parent.strict, lenient: append(d.lenient, inherited...)}
 }
 
 // read adds the variables of a file, if it exists.

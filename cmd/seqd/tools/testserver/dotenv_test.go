@@ -48,6 +48,8 @@ func TestLenientLinesOnlyWarn(t *testing.T) {
 		{text: "A:\r\n  " + url + "\nB=\n'" + url + "'\nC=\"\n" + url + "\"\n\u00a0D\n=" + url, warned: "A B C D"},
 		{text: "QUOTE='tis\nA: " + url + "\nB='b'", warned: "A"},
 		{text: "A=" + url + "\nA: unused", warned: "A"},
+		{text: "A: host=127.0.0.2 password=a#b dbname=live", warned: "A"},
+		{parent: "A: " + url, text: "MODE: test", warned: "A"},
 
 		{text: "DB_HOST=127.0.0.2\nDB_NAME: live", redirected: "DB_HOST DB_NAME"},
 		{text: "DB_HOST=127.0.0.2\nDB_PORT: 3306", redirected: "DB_HOST DB_PORT"},
