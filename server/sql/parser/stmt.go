@@ -1,5 +1,7 @@
 package parser
 
+import "seqd/protocol/sqlstate"
+
 // stmtMulti parses stmtmulti: statements separated by semicolons. Empty statements are omitted.
 func (p *parser) stmtMulti() (list []RawStmt) {
 	for {
@@ -102,6 +104,90 @@ func (p *parser) stmt() Statement {
 	}
 
 	return p.unsupported()
+}
+
+// createStmt parses a CREATE statement, whether it is supported or not.
+func (p *parser) createStmt() Statement {
+	s := &CreateSequenceStmt{Persistence: Permanent}
+	u := p.startUnsupported()
+	p.advance()
+
+	if p.startsFunction() {
+		return p.createFunction()
+	}
+	if p.startsTrigger() {
+		return p.createTrigger()
+	}
+	if p.startsView() {
+		return p.createView()
+	}
+
+	switch p.tok.kind {
+	case kwTemp, kwTemporary:
+		s.Persistence = Temporary
+
+	case kwLocal, kwGlobal:
+		s.Persistence = Temporary
+		s.Global = p.tok.kind == kwGlobal
+		if s.Global {
+			s.GlobalPos = p.tok.pos
+		}
+
+		u.step(p)
+		if p.tok.kind != kwTemp && p.tok.kind != kwTemporary {
+			p.unexpected()
+		}
+		if s.Global {
+			p.warnGlobal(s.GlobalPos)
+		}
+
+	case kwUnlogged:
+		s.Persistence = Unlogged
+	case kwSequence:
+		return p.createSequence(s)
+	case kwTable:
+		return p.createTable(Permanent)
+	case kwUnique:
+		p.advance()
+		return p.createIndex(true)
+	case kwIndex:
+		return p.createIndex(false)
+	case kwSchema:
+		return p.createSchema()
+	case kwType:
+		return p.createType(u)
+	case kwDomain:
+		return p.createDomain()
+	case kwDatabase:
+		return p.createDatabase()
+	case kwExtension:
+		return p.createExtension()
+	case kwRole, kwGroup:
+		return p.createRole()
+	case kwUser:
+		if p.peek() != kwMapping {
+			return p.createRole()
+		}
+		return u.finish(p)
+	default:
+		return u.finish(p)
+	}
+
+	u.step(p)
+	switch p.tok.kind {
+	case kwSequence:
+		return p.createSequence(s)
+	case kwTable:
+		return p.createTable(s.Persistence)
+	}
+
+	return u.finish(p)
+}
+
+// warnGlobal adds the warning about GLOBAL, which has no effect and is deprecated.
+func (p *parser) warnGlobal(pos Pos) {
+	p.notices = append(p.notices, sqlstate.Warningf(sqlstate.Warning,
+		"GLOBAL is deprecated in temporary table creation").At(int(pos)))
 }
 
 // channelStmt parses LISTEN, UNLISTEN or NOTIFY.
