@@ -5,8 +5,8 @@ import (
 
 	"seqd/engine"
 	"seqd/server/session/setguard"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // setvalGuard is the query.Session of a statement that uses tables. It restricts setval to prevent duplicates.
@@ -82,7 +82,7 @@ func (e *setvalGuard) Skip(function string, oid engine.OID, count engine.SkipCou
 	return e.evaluator.Skip(function, oid, count, atCommit)
 }
 
-func (s *Session) reclaimable() *restore.Reclaimable { return &s.directory.reclaimable }
+func (s *Session) reclaimable() *dumprules.Reclaimable { return &s.directory.reclaimable }
 
 // alteredEpochs returns the current epochs of the sequences that a commit alters without moving them.
 func (s *Session) alteredEpochs(c *engine.Commit) (epochs map[engine.SequenceID]uint64) {
@@ -111,7 +111,7 @@ func (s *Session) alteredEpochs(c *engine.Commit) (epochs map[engine.SequenceID]
 // unguarded implements setguard.Session.
 type unguarded struct{ evaluator }
 
-func (u unguarded) Tables() restore.Tables      { return u.s.partialTables().Tables() }
+func (u unguarded) Tables() dumprules.Tables    { return u.s.partialTables().Tables() }
 func (u unguarded) Epoch(oid engine.OID) uint64 { return u.s.caller().Epoch(oid) }
 
 func (u unguarded) Cached(oid engine.OID) uint64 { return u.s.caller().Cached(oid) }
@@ -132,6 +132,6 @@ func (u unguarded) Settable(oid engine.OID, function string) (*engine.Sequence, 
 	return u.s.caller().Settable(oid, function)
 }
 
-func (u unguarded) Reclaimable(oid engine.OID) (*restore.Reclaimable, engine.SequenceID) {
+func (u unguarded) Reclaimable(oid engine.OID) (*dumprules.Reclaimable, engine.SequenceID) {
 	return u.s.reclaimable(), engine.SequenceID{Database: u.s.database, Sequence: oid}
 }

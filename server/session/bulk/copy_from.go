@@ -10,11 +10,11 @@ import (
 	"seqd/server/session/dump"
 	"seqd/server/session/keyload"
 	"seqd/server/sql/copyformat"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/meter"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
-	"seqd/server/sql/restore"
 	"seqd/server/sql/spi"
 )
 
@@ -61,7 +61,7 @@ func copyFrom(s Session, c *parser.CopyStmt, src *relation, copied []string) (ui
 //   - In all other cases the error is returned immediately, as in PostgreSQL.
 func copyIntoMissingTable(s Session, c *parser.CopyStmt, missing error) error {
 	r := s.Restore()
-	if !c.From || !restore.IsMissingRelation(missing) || (r == nil && !s.CreateFailed(*c.Relation)) {
+	if !c.From || !dumprules.IsMissingRelation(missing) || (r == nil && !s.CreateFailed(*c.Relation)) {
 		return missing
 	}
 	if err := s.Client().StartIn(len(c.Columns), false); err != nil {

@@ -6,10 +6,10 @@ import (
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/ddl"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/keyext"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // CanSkipRows reports whether a restore can continue without a COPY or a data-modifying statement that failed with err.
@@ -21,7 +21,7 @@ func (r *Restore) CanSkipRows(stmt parser.Statement, err error, analyzed bool) b
 	}
 
 	target := r.tables.Target(stmt)
-	if !restore.CanSkipChange(r.s.Database(), stmt, target, analyzed) || !r.causes().Rows(stmt, target, err) {
+	if !dumprules.CanSkipChange(r.s.Database(), stmt, target, analyzed) || !r.causes().Rows(stmt, target, err) {
 		r.tables.Failed(stmt, err)
 		return false
 	}
@@ -54,7 +54,7 @@ func (r *Restore) loadsWholeRows() bool {
 		return false
 	}
 	t, ok := r.s.Database().TableByOID(l.table)
-	return ok && restore.SuppliesRows(l.stmt, t)
+	return ok && dumprules.SuppliesRows(l.stmt, t)
 }
 
 // Load is a COPY FROM or a data-modifying statement that runs in restore mode. It ends with Finish if it has succeeded,
@@ -96,7 +96,7 @@ func (r *Restore) BeginLoad(stmt parser.Statement) *Load {
 	switch t := r.tables.Target(stmt); {
 	case keyext.TableOf(db, t) != "":
 		l.finishKeys = r.s.BeginKeys(keyext.TableOf(db, t))
-	case t != nil && mayOmit && r.s.Owns(t.Owner) && restore.CanSkipChange(db, stmt, t, true):
+	case t != nil && mayOmit && r.s.Owns(t.Owner) && dumprules.CanSkipChange(db, stmt, t, true):
 		l.table, r.s.Evaluator().Running().Load = t.OID, l
 	}
 
@@ -122,7 +122,7 @@ func (l *Load) Skip(err error) bool {
 // Omit implements query.DumpLoad.
 func (l *Load) Omit(p query.Part, err error, locale query.LocaleEffect) bool {
 	r := l.r
-	if !r.s.RestoringDump() || !l.covers(p) || !restore.IsFunctionFailure(err) {
+	if !r.s.RestoringDump() || !l.covers(p) || !dumprules.IsFunctionFailure(err) {
 		return false
 	}
 

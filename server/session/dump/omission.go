@@ -8,7 +8,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/ddl"
-	"seqd/server/sql/restore"
+	"seqd/server/sql/dumprules"
 )
 
 // omissions holds a warning for each kind of object that a restore can skip.
@@ -41,9 +41,9 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 }
 
 // omissionSkips maps each kind of omission that can cause later errors to its record.
-var omissionSkips = map[ddl.Omission]restore.Skip{
-	ddl.OmitRows: restore.SomeRows, ddl.OmitTable: restore.SomeRows, ddl.OmitGenerated: restore.SomeRows,
-	ddl.OmitValue: restore.SomeRows, ddl.OmitPart: restore.APart, ddl.OmitTrigger: restore.APart,
+var omissionSkips = map[ddl.Omission]dumprules.Skip{
+	ddl.OmitRows: dumprules.SomeRows, ddl.OmitTable: dumprules.SomeRows, ddl.OmitGenerated: dumprules.SomeRows,
+	ddl.OmitValue: dumprules.SomeRows, ddl.OmitPart: dumprules.APart, ddl.OmitTrigger: dumprules.APart,
 }
 
 // Omit suppresses an error in a definition if the restore has caused it, and returns nil. It warns the client.

@@ -9,8 +9,8 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/counters"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/keyext"
-	"seqd/server/sql/restore"
 )
 
 // A dump can have more keys than one transaction can hold. Loading only moves keys forward, so a dump's COPY into a
@@ -92,7 +92,7 @@ func (b *Batches) Finish() error {
 
 	db := b.s.Changes().Database() // TouchKeys must see the same catalog.
 	if db == nil || db.KeysVersion() != b.version {
-		b.s.Notice(restore.ConcurrentLoadWarning())
+		b.s.Notice(dumprules.ConcurrentLoadWarning())
 		return nil
 	}
 	if err := b.s.Changes().TouchKeys(); err != nil {
@@ -176,6 +176,6 @@ func (b *Batches) Explain(err error) error {
 	e := *b.s.ClientError(err)
 	e.Detail = strings.TrimSpace(e.Detail +
 		" Earlier rows of this COPY have been committed. Keys are now suspended, so nextval calls with a key fail.")
-	e.Hint = strings.TrimSpace(e.Hint + " " + restore.ReloadKeysHint)
+	e.Hint = strings.TrimSpace(e.Hint + " " + dumprules.ReloadKeysHint)
 	return &e
 }

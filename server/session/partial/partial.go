@@ -20,11 +20,11 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/keyext"
 	"seqd/server/sql/meter"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // Session is the session whose statements import rows.
@@ -77,8 +77,8 @@ func (t Tracker) notes() *notes {
 }
 
 // Tables returns the session's view of which tables are incomplete. It includes the marks that are not stored yet.
-func (t Tracker) Tables() restore.Tables {
-	tables := restore.Tables{DB: t.Session.Database(), Rows: t.Session.Rows}
+func (t Tracker) Tables() dumprules.Tables {
+	tables := dumprules.Tables{DB: t.Session.Database(), Rows: t.Session.Rows}
 	if !t.Notes.IsEmpty() {
 		tables.Pending = t.Notes.n.pending
 	}
@@ -95,7 +95,7 @@ func (t Tracker) Table(name parser.RangeVar) *engine.Table {
 // Target returns the table into which an INSERT or a COPY FROM writes. It returns nil if there is no such table, or
 // if stmt is another kind of statement.
 func (t Tracker) Target(stmt parser.Statement) *engine.Table {
-	if name := restore.Target(stmt); name != nil {
+	if name := dumprules.Target(stmt); name != nil {
 		return t.Table(*name)
 	}
 	return nil
@@ -139,7 +139,7 @@ func (t Tracker) Loaded(stmt parser.Statement) {
 
 	if table := t.Target(stmt); table != nil {
 		n := t.notes()
-		if !slices.Contains(n.loaded[n.since:], table.OID) && restore.MustNotBeLost(s.Database(), stmt, table) {
+		if !slices.Contains(n.loaded[n.since:], table.OID) && dumprules.MustNotBeLost(s.Database(), stmt, table) {
 			n.loaded = append(n.loaded, table.OID)
 		}
 	}
@@ -164,7 +164,7 @@ func (t Tracker) RollBack(savepoint int, lost bool) {
 
 	if lost {
 		for _, table := range n.loaded[savepoint:] {
-			t.Mark(table, restore.RolledBackRows)
+			t.Mark(table, dumprules.RolledBackRows)
 		}
 	}
 
@@ -173,7 +173,7 @@ func (t Tracker) RollBack(savepoint int, lost bool) {
 }
 
 // Failed marks the target of an INSERT or a COPY FROM that has failed in restore mode. It does nothing if err is nil.
-func (t Tracker) Failed(stmt parser.Statement, err error) { t.lost(stmt, err, restore.RejectedRows) }
+func (t Tracker) Failed(stmt parser.Statement, err error) { t.lost(stmt, err, dumprules.RejectedRows) }
 
 // Skipped marks the target of an INSERT or a COPY FROM that restore mode has skipped because of err.
 func (t Tracker) Skipped(stmt parser.Statement, err error) {
@@ -190,11 +190,11 @@ func (t Tracker) lost(stmt parser.Statement, err error, reason string) {
 	}
 
 	table := t.Target(stmt)
-	if name := restore.Target(stmt); table == nil && name != nil && name.Name == engine.KeysTable && !s.ReadOnly() {
+	if name := dumprules.Target(stmt); table == nil && name != nil && name.Name == engine.KeysTable && !s.ReadOnly() {
 		t.markKeys()
 	}
 	if table != nil && s.CheckRelationPrivilege(table.OID, acl.Insert) == nil &&
-		restore.MustNotBeLost(s.Database(), stmt, table) {
+		dumprules.MustNotBeLost(s.Database(), stmt, table) {
 		// The reason omits the error's message, which can contain values that other roles must not see.
 		t.Mark(table.OID, fmt.Sprintf("%s with SQLSTATE %s", reason, sqlstate.CodeOf(err)))
 	}
@@ -279,7 +279,7 @@ func (t Tracker) Changed(stmt parser.Statement, plan *query.Plan) error {
 
 	named := t.Target(stmt)
 	for _, target := range plan.ChangeTargets() {
-		if named != nil && named.OID == target && !restore.SuppliesKeys(t.Session.Database(), stmt, named) {
+		if named != nil && named.OID == target && !dumprules.SuppliesKeys(t.Session.Database(), stmt, named) {
 			continue
 		}
 		if err := t.Filled(target, plan.Sources()); err != nil {

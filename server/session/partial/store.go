@@ -9,8 +9,8 @@ import (
 	"seqd/engine"
 	"seqd/engine/counters"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/keyext"
-	"seqd/server/sql/restore"
 )
 
 // storeTimeout limits the time that a session spends storing markers after a transaction.
@@ -73,7 +73,7 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 		}
 
 		if suspends {
-			return restore.MissingKeysWarning(err == nil)
+			return dumprules.MissingKeysWarning(err == nil)
 		}
 		return nil
 	}

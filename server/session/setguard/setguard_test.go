@@ -7,8 +7,8 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // The database of the tests has one sequence and three tables without rows.
@@ -23,7 +23,7 @@ const (
 type session struct {
 	db          *engine.Database
 	at          sequence.State
-	reclaimable restore.Reclaimable
+	reclaimable dumprules.Reclaimable
 	disposable  bool
 }
 
@@ -46,12 +46,12 @@ func newSession(t *testing.T) *session {
 	return &session{db: tx.Database(), at: sequence.State{LastValue: 3, IsCalled: true}}
 }
 
-func (s *session) Tables() restore.Tables {
+func (s *session) Tables() dumprules.Tables {
 	noRows := func(engine.OID) *engine.Rows { return nil }
-	return restore.Tables{DB: s.db, Rows: noRows, Pending: map[engine.OID]string{truncated: restore.RejectedRows}}
+	return dumprules.Tables{DB: s.db, Rows: noRows, Pending: map[engine.OID]string{truncated: dumprules.RejectedRows}}
 }
 
-func (s *session) Reclaimable(oid engine.OID) (*restore.Reclaimable, engine.SequenceID) {
+func (s *session) Reclaimable(oid engine.OID) (*dumprules.Reclaimable, engine.SequenceID) {
 	return &s.reclaimable, engine.SequenceID{Sequence: oid}
 }
 

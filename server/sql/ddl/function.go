@@ -8,10 +8,10 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 func errDefinition(format string, args ...any) *sqlstate.Error {
@@ -303,7 +303,7 @@ func (s *executor) checkRunnable(text string) error {
 			}
 		}
 
-		return restore.InDefinition(sqlstate.Errorf(code, "seqd cannot run function %s",
+		return dumprules.InDefinition(sqlstate.Errorf(code, "seqd cannot run function %s",
 			namespace.FunctionSignature(s.Evaluator(), f)))
 	}
 

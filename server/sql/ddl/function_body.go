@@ -6,10 +6,10 @@ import (
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // setStandardBody stores RETURN or BEGIN ATOMIC with the objects that its names refer to. As in PostgreSQL, it does so
@@ -36,7 +36,7 @@ func (s *executor) setStandardBody(f *engine.Function, c *parser.CreateFunctionS
 		return err
 	}
 
-	return restore.InDefinition(err)
+	return dumprules.InDefinition(err)
 }
 
 // commandWords approximates the command tag of a utility statement by its first words.

@@ -1,11 +1,11 @@
 package ddl
 
 import (
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // Skipped is the command tag of a statement that is skipped while a dump is being restored.
@@ -57,7 +57,7 @@ func (s *executor) checkDefault(
 		return nil, false, err
 	}
 
-	*text = restore.FailingDefault(*text, pgtypes.Format(typ))
+	*text = dumprules.FailingDefault(*text, pgtypes.Format(typ))
 	x, err = query.ParseStored(ev, *text)
 	return x, false, err
 }

@@ -6,9 +6,9 @@ import (
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
-	"seqd/server/sql/restore"
 )
 
 // setOfRole executes ALTER ROLE … SET and ALTER ROLE … RESET.
@@ -84,7 +84,7 @@ func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error)
 // storeSetting changes the settings that a role, a database or both have stored for new sessions. The argument of
 // identifies the role and the database.
 func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) error {
-	if warning := restore.IgnoredSetting(v.Name); warning != nil {
+	if warning := dumprules.IgnoredSetting(v.Name); warning != nil {
 		s.Notice(warning)
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 // seqd does not support inheritance or partitioning. While a dump is being restored, it creates each child as an
 // independent table with all its columns, and records the child's parents. The setval guard uses that record to detect
-// that a query on a parent would miss rows (see restore.Tables.WhyIncomplete).
+// that a query on a parent would miss rows (see dumprules.Tables.WhyIncomplete).
 
 // inherit returns the elements of a table in PostgreSQL's column order: the columns of its parents come first. It
 // stores those columns in m.inherited. An element without a type stands for a column that only a parent defines.

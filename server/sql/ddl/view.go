@@ -8,11 +8,11 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
-	"seqd/server/sql/restore"
 )
 
 // createView executes CREATE [OR REPLACE] VIEW.
@@ -105,7 +105,7 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 
 // leaveOutView skips a view if a restore tolerates the error in its query, and otherwise returns err.
 func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
-	if s.Omit(OmitView, restore.InDefinition(err)) != nil {
+	if s.Omit(OmitView, dumprules.InDefinition(err)) != nil {
 		return "", err
 	}
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/server/sql/restore"
+	"seqd/server/sql/dumprules"
 )
 
 const (
@@ -206,7 +206,7 @@ func TestFailedLoadSparesKeysInUse(t *testing.T) {
 	loader.expect(loadKey, "")
 	loader.expect(missing, "42P01") // The requests of s may be among the lost rows.
 	c.expect(suspended, "[[keyless s]]")
-	_, hint, _ := strings.Cut(restore.ReloadKeysHint, "run: ")
+	_, hint, _ := strings.Cut(dumprules.ReloadKeysHint, "run: ")
 	c.expect("CREATE ROLE app; ALTER SEQUENCE s OWNER TO app; GRANT USAGE ON keyless TO app", "")
 	c.expect("SET LOCAL ROLE app; "+hint, "[[t]]")
 	loader.expect(dumpHeader, "")

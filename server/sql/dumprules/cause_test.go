@@ -1,4 +1,4 @@
-package restore_test
+package dumprules_test
 
 import "testing"
 

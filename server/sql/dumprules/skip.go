@@ -1,7 +1,7 @@
-// Package restore contains the rules that keep sequences safe when seqd loads only part of a dump. skip.go decides
+// Package dumprules contains the rules that keep sequences safe when seqd loads only part of a dump. skip.go decides
 // which statements can be skipped, and cause.go for which errors. incomplete.go decides whether a table's largest key
 // can be trusted. The packages dump, partial and keyload in server/session apply these rules.
-package restore
+package dumprules
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package restore
+package dumprules
 
 import (
 	"hash/crc32"

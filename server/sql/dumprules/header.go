@@ -1,4 +1,4 @@
-package restore
+package dumprules
 
 // Header recognizes the SET statements with which pg_dump and each connection of pg_restore begin. Every version since
 // PostgreSQL 8.2 sets standard_conforming_strings, check_function_bodies and client_min_messages, in this order.

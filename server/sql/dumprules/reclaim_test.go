@@ -1,11 +1,11 @@
-package restore_test
+package dumprules_test
 
 import (
 	"testing"
 
 	"seqd/engine"
 	"seqd/engine/sequence"
-	"seqd/server/sql/restore"
+	"seqd/server/sql/dumprules"
 )
 
 // TestReclaimingProtectsOtherValues checks that an empty table cannot reset a sequence if any of its values may be
@@ -73,7 +73,7 @@ func TestCopyIsReclaimable(t *testing.T) {
 
 // TestReclaimableInAnyOrder reports the values of a descending sequence as concurrent sessions can.
 func TestReclaimableInAnyOrder(t *testing.T) {
-	var r restore.Reclaimable
+	var r dumprules.Reclaimable
 	id := engine.SequenceID{Sequence: 1}
 	p := sequence.Params{Start: 10, Increment: -2, Min: -100, Max: 100}
 	for _, step := range []struct {
