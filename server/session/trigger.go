@@ -18,8 +18,8 @@ func (s *Session) checkNotConverting(table engine.OID) error {
 }
 
 // RunTrigger implements query.Session. A dump can create triggers before it loads rows. A trigger that needs an
-// unsupported feature or a skipped object must not cost the rows, so restore mode omits the call. Any role can enter
-// restore mode, so this applies only to the table's owner, who could disable the trigger anyway.
+// unsupported feature or a skipped object must not cost the rows, so dump mode omits the call. Any role can enter
+// dump mode, so this applies only to the table's owner, who could disable the trigger anyway.
 func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, err error) {
 	s := e.s
 	r := e.s.restorer()

@@ -59,7 +59,7 @@ type Session interface {
 	Notice(*sqlstate.Error)
 	ClientError(err error) *sqlstate.Error
 
-	// Restore returns nil unless the statement is in restore mode.
+	// Restore returns nil unless the statement is in dump mode.
 	Restore() *dump.Restore
 	// KeyBatches calls keyload.BeginBatches.
 	KeyBatches(t *engine.Table) *keyload.Batches

@@ -24,7 +24,7 @@ import (
 
 // The scenarios of package session compare the results and messages of COPY with PostgreSQL.
 
-// session is a session outside restore mode. Its database has the table t (a, b), which accepts any text except "bad".
+// session is a session outside dump mode. Its database has the table t (a, b), which accepts any text except "bad".
 type session struct {
 	Session // Nil, except for the methods below.
 	client

@@ -55,7 +55,7 @@ func copyFrom(s Session, c *parser.CopyStmt, src *relation, copied []string) (ui
 // copyIntoMissingTable handles COPY FROM for a relation that could not be found. The last argument is the error
 // from the lookup. There are three cases:
 //   - If a restore has skipped the relation, the rows are read and discarded.
-//   - Otherwise in restore mode, or if CREATE TABLE failed for the relation earlier in this session, the client is
+//   - Otherwise in dump mode, or if CREATE TABLE failed for the relation earlier in this session, the client is
 //     probably psql running a script. CopyInResponse is sent before the error, so that psql consumes the rows.
 //     Otherwise psql would run the rows as SQL and lose the next statement, which may be a setval.
 //   - In all other cases the error is returned immediately, as in PostgreSQL.

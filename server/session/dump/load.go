@@ -57,7 +57,7 @@ func (r *Restore) loadsWholeRows() bool {
 	return ok && dumprules.SuppliesRows(l.stmt, t)
 }
 
-// Load is a COPY FROM or a data-modifying statement that runs in restore mode. It ends with Finish if it has succeeded,
+// Load is a COPY FROM or a data-modifying statement that runs in dump mode. It ends with Finish if it has succeeded,
 // or with Skip. A nil Load does nothing. Load implements query.DumpLoad.
 type Load struct {
 	r          *Restore
@@ -80,7 +80,7 @@ var partOmissions = map[query.PartKind]ddl.Omission{
 // BeginLoad is called before a statement changes rows. The caller must call Close.
 //
 // A statement that loads the rows of a dump keeps them if a constraint fails because of the restore. Any role can enter
-// restore mode, so the role must also own the table, which allows it to drop the constraint anyway.
+// dump mode, so the role must also own the table, which allows it to drop the constraint anyway.
 func (r *Restore) BeginLoad(stmt parser.Statement) *Load {
 	if r == nil {
 		return nil

@@ -41,7 +41,7 @@ type Session interface {
 	CheckRelationPrivilege(relation engine.OID, p acl.Privileges) error
 	// ReadOnly reports whether the transaction is read-only.
 	ReadOnly() bool
-	// RestoringDump reports whether the running statement is in restore mode.
+	// RestoringDump reports whether the running statement is in dump mode.
 	RestoringDump() bool
 	// KeysAhead reports whether the current dump has had a row that would create or advance a key of a sequence.
 	KeysAhead(seq engine.OID) bool
@@ -129,7 +129,7 @@ func (t Tracker) markKeys() {
 	}
 }
 
-// Loaded remembers the target of an INSERT or a COPY FROM that has succeeded in restore mode, in case an error later
+// Loaded remembers the target of an INSERT or a COPY FROM that has succeeded in dump mode, in case an error later
 // rolls its rows back.
 func (t Tracker) Loaded(stmt parser.Statement) {
 	s := t.Session
@@ -172,10 +172,10 @@ func (t Tracker) RollBack(savepoint int, lost bool) {
 	n.since = savepoint
 }
 
-// Failed marks the target of an INSERT or a COPY FROM that has failed in restore mode. It does nothing if err is nil.
+// Failed marks the target of an INSERT or a COPY FROM that has failed in dump mode. It does nothing if err is nil.
 func (t Tracker) Failed(stmt parser.Statement, err error) { t.lost(stmt, err, dumprules.RejectedRows) }
 
-// Skipped marks the target of an INSERT or a COPY FROM that restore mode has skipped because of err.
+// Skipped marks the target of an INSERT or a COPY FROM that dump mode has skipped because of err.
 func (t Tracker) Skipped(stmt parser.Statement, err error) {
 	t.lost(stmt, err, "rows of a dump were skipped")
 }

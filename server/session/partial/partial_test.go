@@ -25,7 +25,7 @@ const (
 
 var errRow = sqlstate.New(sqlstate.InvalidTextRepresentation, `invalid input "secret"`)
 
-// session is a session in restore mode. Its database has the sequence s, and the tables a and b with an
+// session is a session in dump mode. Its database has the sequence s, and the tables a and b with an
 // identity column.
 type session struct {
 	*storebackend.Backend

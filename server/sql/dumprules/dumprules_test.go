@@ -11,9 +11,9 @@ import (
 	"seqd/server/session/sessiontest"
 )
 
-// PostgreSQL has no restore mode and no setval guard, so these tests are not scenarios.
+// PostgreSQL has no dump mode and no setval guard, so these tests are not scenarios.
 
-// runScript runs a script on a new server, starting in restore mode. Each line is a statement, optionally followed
+// runScript runs a script on a new server, starting in dump mode. Each line is a statement, optionally followed
 // by " => " and the expected outcome: a SQLSTATE, the first row, or else the command tag. Without an expected
 // outcome, the statement must succeed. The rows of a COPY follow " <= ", separated by "/".
 func runScript(t *testing.T, script string) {
@@ -88,7 +88,7 @@ func outcome(t *testing.T, conn *pgconn.PgConn, sql string) (string, error) {
 	return strings.Join(values, "|"), nil
 }
 
-func TestSetLocalDoesNotStartRestoreMode(t *testing.T) {
+func TestSetLocalDoesNotStartDumpMode(t *testing.T) {
 	runScript(t, `
 		BEGIN; SET LOCAL check_function_bodies = off; CREATE COLLATION c FROM "C" => SKIPPED
 		COMMIT; RESET check_function_bodies

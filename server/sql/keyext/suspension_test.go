@@ -52,15 +52,15 @@ func TestJobsInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestMigrationInRestoreModeSuspendsNothing(t *testing.T) {
+func TestMigrationInDumpModeSuspendsNothing(t *testing.T) {
 	c, _ := start(t)
 	c.expect(setUp, "")
 	c.expect("SET check_function_bodies = off", "")
 	c.expect(setval+"; "+nextKey, "[[1]]")
 }
 
-// TestPositionOutsideRestoreMode sends the statement of pg_dump without its header, as a pooler does.
-func TestPositionOutsideRestoreMode(t *testing.T) {
+// TestPositionOutsideDumpMode sends the statement of pg_dump without its header, as a pooler does.
+func TestPositionOutsideDumpMode(t *testing.T) {
 	const position = "SELECT pg_catalog.setval('public.s', 5, true);"
 	c, _ := start(t)
 	c.expect(setUp+"; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present'", "")
