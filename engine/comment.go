@@ -10,7 +10,7 @@ import (
 type Comment struct {
 	Class   Class // kind of the commented object; can be the OID of any PostgreSQL system catalog
 	OID     OID   // OID of the described object
-	Column  int32 // column number, or 0 for the whole object; see also RowsMissing
+	Column  int32 // column number, or 0 for the whole object; negative for a marker (see marker.go)
 	Text    string
 	Version uint64
 }
@@ -23,33 +23,6 @@ type SecurityLabel struct {
 	Provider string
 	Label    string
 	Version  uint64
-}
-
-// columnRowsMissing is the Column value that distinguishes a RowsMissing marker from a user's comment.
-const columnRowsMissing = -1
-
-// RowsMissing returns a marker that flags a table as incomplete. A table is incomplete if some of its imported rows
-// were not stored. The reason explains why, and must not be empty. Releases up to 0.3.0 always wrote DefaultReason.
-//
-// The marker is stored as a comment on the table, so it is replicated, copied from a template and dropped with its
-// table. Older releases understand it, so it can be written in any cluster format.
-func RowsMissing(table OID, reason string) *Comment {
-	return &Comment{Class: ClassRelation, OID: table, Column: columnRowsMissing, Text: reason}
-}
-
-// DefaultReason is the text of a RowsMissing marker that gives no specific reason.
-const DefaultReason = "rows are missing"
-
-// LacksRows reports whether a table has the RowsMissing marker.
-func (d *Database) LacksRows(table OID) bool {
-	_, marked := d.notes.comment(ClassRelation, table, columnRowsMissing)
-	return marked
-}
-
-// WhyRowsMissing returns the reason in a table's RowsMissing marker, or "" if the table has no marker.
-func (d *Database) WhyRowsMissing(table OID) string {
-	reason, _ := d.notes.comment(ClassRelation, table, columnRowsMissing)
-	return reason
 }
 
 // CommentKey returns the key of the comment on an object or on one of its columns.

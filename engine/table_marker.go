@@ -6,14 +6,28 @@ import (
 	"strings"
 )
 
-// The markers in this file help to decide whether a table's largest key can be trusted. Like RowsMissing, each one
-// is a comment with a negative column number. Users cannot see such comments, and older releases preserve them.
-const (
-	columnHasChildren = -2
-	columnParents     = -3
-	columnHadRows     = -4
-	columnNullColumn  = -5
-)
+// The markers in this file (see marker.go) help to decide whether a table's largest key can be trusted.
+
+// RowsMissing returns a marker that flags a table as incomplete. A table is incomplete if some of its imported rows
+// were not stored. The reason explains why, and must not be empty. Releases up to 0.3.0 always wrote DefaultReason.
+func RowsMissing(table OID, reason string) *Comment {
+	return &Comment{Class: ClassRelation, OID: table, Column: columnRowsMissing, Text: reason}
+}
+
+// DefaultReason is the text of a RowsMissing marker that gives no specific reason.
+const DefaultReason = "rows are missing"
+
+// LacksRows reports whether a table has the RowsMissing marker.
+func (d *Database) LacksRows(table OID) bool {
+	_, marked := d.notes.comment(ClassRelation, table, columnRowsMissing)
+	return marked
+}
+
+// WhyRowsMissing returns the reason in a table's RowsMissing marker, or "" if the table has no marker.
+func (d *Database) WhyRowsMissing(table OID) string {
+	reason, _ := d.notes.comment(ClassRelation, table, columnRowsMissing)
+	return reason
+}
 
 // HasChildrenMarker returns the marker of a table that had partitions or child tables in a dump. The children name
 // the table in their ParentsMarker.
@@ -62,12 +76,6 @@ func parentsMarker(table OID, parents []OID, partition bool) *Comment {
 	}
 
 	return &Comment{Class: ClassRelation, OID: table, Column: columnParents, Text: strings.Join(words, " ")}
-}
-
-// HasMarker reports whether the database contains the given marker, regardless of its text.
-func (d *Database) HasMarker(marker *Comment) bool {
-	_, marked := d.notes.comment(marker.Class, marker.OID, marker.Column)
-	return marked
 }
 
 // Parents returns what Tx.AddParent has recorded for a table. A parent may have been dropped since.

@@ -77,19 +77,6 @@ func (t *Tx) SetComment(c *Comment) error {
 	}
 }
 
-// SetMarker is like SetComment, but writes nothing if that would change nothing.
-func (t *Tx) SetMarker(m *Comment) error {
-	if old, ok := t.Get(m.Key()).(*Comment); ok && old.Text == m.Text {
-		return nil
-	}
-	return t.SetComment(m)
-}
-
-// DropMarker removes a marker if it exists, regardless of its text.
-func (t *Tx) DropMarker(m *Comment) error {
-	return t.SetComment(&Comment{Class: m.Class, OID: m.OID, Column: m.Column})
-}
-
 // writeOf returns the write that stores o under a new private Version, and that expects the Version that o has now.
 func (t *Tx) writeOf(o Object) Write {
 	if seq, ok := o.(*Sequence); ok {

@@ -47,8 +47,7 @@ var withoutRelations = []string{
 
 func namedSkip(name string) Skip { return firstNamedSkip + Skip(crc32.ChecksumIEEE([]byte(name))>>2) }
 
-// Marker returns the marker that stores s. Like the markers of tables, it is a comment with a negative column number,
-// which users cannot see and older releases preserve.
+// Marker returns the marker that stores s (see engine/marker.go).
 func (s Skip) Marker(schema engine.OID) *engine.Comment {
 	return &engine.Comment{Class: engine.ClassSchema, OID: schema, Column: -int32(s), Text: "skipped"}
 }
