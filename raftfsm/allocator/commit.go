@@ -10,7 +10,8 @@ import (
 func (a *Allocator) needingExact(c *engine.Commit) (list []*Sequence) {
 	for _, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
-		if !ok || (put.Move != engine.MoveNone && put.Move != engine.MoveOn) {
+		continuesPosition := ok && (put.Move == engine.MoveNone || put.Move == engine.MoveOn)
+		if !continuesPosition {
 			continue
 		}
 		if s := a.handle(engine.SequenceID{Database: c.Database, Sequence: put.Sequence.OID}); s != nil {
@@ -32,7 +33,7 @@ func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine
 	var writes []engine.Write
 	for i, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
-		if !ok || put.Move != engine.MoveSeen || put.Position == nil || put.Expect == 0 {
+		if !ok || !writesPositionBack(put) {
 			continue
 		}
 
@@ -64,4 +65,10 @@ func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine
 	next := *c
 	next.Writes = writes
 	return &next
+}
+
+// writesPositionBack reports whether a write stores the position that its transaction has read from an existing
+// sequence.
+func writesPositionBack(put *engine.PutSequence) bool {
+	return put.Move == engine.MoveSeen && put.Position != nil && put.Expect != 0
 }

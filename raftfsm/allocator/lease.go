@@ -36,7 +36,8 @@ func (a *Allocator) mayServe(at time.Duration) bool {
 // unconfirmed reports whether the request w must wait for proof that this node is still the leader. Only requests
 // that read the sequence's position from memory need that proof.
 func (s *Sequence) unconfirmed(w *waiter) bool {
-	return (w.want == wantNext || (w.want == wantLock && !w.claimed)) && !s.a.mayServe(w.at)
+	readsPosition := w.want == wantNext || (w.want == wantLock && !w.claimed)
+	return readsPosition && !s.a.mayServe(w.at)
 }
 
 // awaitsLease reports whether the next request to be served is waiting for the leader lease to be renewed. It

@@ -200,8 +200,9 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 	w.lock = k
 	w.again = r.Again
 	_, holds := k.holders[w.owner]
+	bypassesQueue := holds || r.Again
 	switch {
-	case k.compatible(w) && (holds || r.Again || !blockedByQueue(w, k.queue)):
+	case k.compatible(w) && (bypassesQueue || !blockedByQueue(w, k.queue)):
 		l.grant(w)
 		l.forgetUnused(k)
 		return w, nil
@@ -231,7 +232,8 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 func (k *taggedLock) compatible(w *tagWaiter) bool {
 	own := k.holders[w.owner].modes()
 	for i, mode := range w.modes.Conflicts().Each {
-		if k.granted[i] > 1 || (k.granted[i] == 1 && own&mode == 0) {
+		heldByOther := k.granted[i] > 1 || (k.granted[i] == 1 && own&mode == 0)
+		if heldByOther {
 			return false
 		}
 	}

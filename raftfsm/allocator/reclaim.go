@@ -60,14 +60,16 @@ func (l *locks) openReclaims(now time.Duration) {
 // note records a lock that was granted to a new holder at the given time. If the reclaim window has expired or the map
 // is full, note closes the window instead, so that no lock can be reclaimed.
 func (r *reclaims) note(tag engine.LockTag, modes engine.LockModes, now time.Duration) {
-	switch {
-	case r.granted == nil:
-		// The reclaim window has already closed.
-	case now >= r.until || len(r.granted) >= maxGranted:
-		r.granted = nil
-	default:
-		r.granted[tag] |= modes
+	if r.granted == nil {
+		return // The reclaim window has already closed.
 	}
+
+	if now >= r.until || len(r.granted) >= maxGranted {
+		r.granted = nil
+		return
+	}
+
+	r.granted[tag] |= modes
 }
 
 // allow reports whether a session may reacquire a lock that it held under the previous leader. The reclaim window

@@ -106,7 +106,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	var all map[engine.SequenceID]sequence.State
 	for _, w := range commit.Writes {
 		put, ok := w.(*engine.PutSequence)
-		if ok && put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips() {
+		if ok && setsPosition(put) {
 			if all == nil {
 				all = map[engine.SequenceID]sequence.State{}
 			}
@@ -115,6 +115,11 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	}
 
 	return all
+}
+
+// setsPosition reports whether a write gives an existing sequence a position that a statement has specified.
+func setsPosition(put *engine.PutSequence) bool {
+	return put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips()
 }
 
 // SetLastOwner records in the usage statistics which session received the last value. Call it after NextAhead,
