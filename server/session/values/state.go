@@ -196,7 +196,8 @@ func (t *State) ForgetDropped(pid uint32, db *engine.Database) {
 
 // Trim releases the map of an idle session that has used at most one sequence, which is the common case.
 func (t *State) Trim() {
-	if len(t.entries) == 0 || (len(t.entries) == 1 && t.last != nil) {
+	hasOnlyLast := len(t.entries) == 1 && t.last != nil
+	if len(t.entries) == 0 || hasOnlyLast {
 		t.entries = nil
 	}
 }
