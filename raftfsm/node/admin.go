@@ -58,7 +58,9 @@ type members struct{ n *Node }
 // Expected implements peer.Members.
 func (m members) Expected(addr, answered string) string {
 	leader, leaderAddr, _ := m.n.Leader() // The leader's heartbeats have its address before the log does.
-	if known := m.n.addressOf(answered); known == "" || known == addr || (answered == leader && addr == leaderAddr) {
+	isLeadersAddress := answered == leader && addr == leaderAddr
+	known := m.n.addressOf(answered)
+	if known == "" || known == addr || isLeadersAddress {
 		return ""
 	}
 
@@ -116,10 +118,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 		return nil
 	case n.onlyVoter():
 		return sqlstate.New(sqlstate.ObjectInUse, "cannot transfer leadership: this node is the only voter")
-	case to != "" &&
-		!slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
-			return string(s.ID) == to && s.Suffrage == raft.Voter
-		}):
+	case to != "" && !n.hasVoter(to):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", peer.NameOf(to))
 	}
 
@@ -133,6 +132,13 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	}
 
 	return nil
+}
+
+// hasVoter reports whether the cluster has a voter with the given ID.
+func (n *Node) hasVoter(id string) bool {
+	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
+		return string(s.ID) == id && s.Suffrage == raft.Voter
+	})
 }
 
 // Snapshot takes a Raft snapshot on this node.
