@@ -35,12 +35,7 @@ func (x *dependIndex) update(o Object, by int) {
 	case *Table:
 		o.eachType(note)
 		for i := range o.Constraints {
-			key := relationName(o.Schema, o.Constraints[i].Name)
-			if n, _ := tableGet(x.constraintNames, key); n+by == 0 {
-				tableDelete(&x.constraintNames, key)
-			} else {
-				tablePut(&x.constraintNames, key, n+by)
-			}
+			x.countConstraint(relationName(o.Schema, o.Constraints[i].Name), by)
 		}
 	case *Index:
 		eachTypeIn(o.Predicate, note)
@@ -59,6 +54,17 @@ func (x *dependIndex) update(o Object, by int) {
 
 	for _, role := range rolesOf(o) {
 		note(role)
+	}
+}
+
+// countConstraint changes the number of constraints that have the given key in constraintNames.
+func (x *dependIndex) countConstraint(key string, by int) {
+	count, _ := tableGet(x.constraintNames, key)
+	count += by
+	if count == 0 {
+		tableDelete(&x.constraintNames, key)
+	} else {
+		tablePut(&x.constraintNames, key, count)
 	}
 }
 
@@ -97,6 +103,7 @@ func (d *Domain) eachUse(visit func(OID)) {
 	}
 }
 
+// eachDroppable calls visit for the types that are not built in. For an array type, it passes the element type.
 func eachDroppable(visit func(OID), types ...OID) {
 	for _, typ := range types {
 		if IsDefinedType(typ) || IsExtensionType(typ) {
@@ -157,16 +164,17 @@ func (d *Database) DomainsUsing(oid OID) (list []*Type) {
 
 // ObjectsOf returns the objects that a role owns, or in whose ACLs it appears. The role must not be built in.
 func (d *Database) ObjectsOf(role OID) (list []Object) {
-	missing := d.Mentions(role)
-	add := func(o Object) bool {
-		before := missing
+	missing := d.Mentions(role) // the references to the role that have not been found yet
+	add := func(o Object) (more bool) {
+		mentionsRole := false
 		for _, r := range rolesOf(o) {
 			if r == role {
+				mentionsRole = true
 				missing--
 			}
 		}
 
-		if missing < before {
+		if mentionsRole {
 			list = append(list, o)
 		}
 
