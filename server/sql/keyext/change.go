@@ -30,11 +30,7 @@ const (
 func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 	return change(s, row, largeLoadHint, func(seq *engine.Sequence, key string, value int64) error {
 		if keys := AnnouncedByKey(key); keys != (engine.DumpedKeys{}) {
-			if t == Keys && s.RestoringDump() && engine.CheckKeyed(seq) != nil {
-				// A restore suspends the keys of every plain sequence. If the source has real keys, their rows fail.
-				return nil
-			}
-			if t == Keys && s.AnnouncementLoaded(seq, keys) {
+			if t == Keys && loadAnnouncement(s, seq, keys) {
 				return nil
 			}
 			return CheckNotReserved(key)
@@ -53,6 +49,15 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 
 		return s.Changes().LoadKey(seq, key, value)
 	})
+}
+
+// loadAnnouncement handles a row of sequence_keys that announces a sequence's keys instead of holding one. It reports
+// whether the row is accepted.
+func loadAnnouncement(s Transaction, seq *engine.Sequence, keys engine.DumpedKeys) bool {
+	// Restoring a backup suspends the keys of every plain sequence, even of one that cannot have keys, and a dump
+	// announces that suspension. If the source has real keys, their rows fail.
+	isIgnored := s.RestoringDump() && engine.CheckKeyed(seq) != nil
+	return isIgnored || s.AnnouncementLoaded(seq, keys)
 }
 
 // InvisibleWarning returns a warning if the key or the request ID of an inserted row has an invisible character, and
@@ -102,7 +107,9 @@ func change(
 	if err := s.Allow(seq.OID, acl.Update); err != nil {
 		return err
 	}
-	if err := record(seq, row[KeyColumn].Text(), row[len(row)-1].Int()); err != nil {
+
+	value := row[len(row)-1].Int() // It is the last column of both tables.
+	if err := record(seq, row[KeyColumn].Text(), value); err != nil {
 		return err
 	}
 
