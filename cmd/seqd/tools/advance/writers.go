@@ -55,24 +55,30 @@ func (e *evidence) footprint(ctx context.Context, database string, s *source) *f
 			break
 		}
 
-		isRemote := len(tables) == 0 && selectList.MatchString(q.sql.String())
+		selectsWithoutTable := len(tables) == 0 && selectList.MatchString(q.sql.String())
+		if selectsWithoutTable {
+			f.remote = &q
+		}
+
 		for _, t := range tables {
 			f.tables[t.OID] = true
-			isRemote = isRemote || t.IsForeign
-
-			isTraced := slices.ContainsFunc(e.columns, func(c *column) bool {
-				return c.query.database == database && c.oid == t.OID
-			})
-			if t.IsMaterialized && !isTraced {
+			if t.IsForeign {
+				f.remote = &q
+			}
+			if t.IsMaterialized && !e.hasColumnOf(database, t.OID) {
 				f.stale = &q
 			}
-		}
-		if isRemote {
-			f.remote = &q
 		}
 	}
 
 	return f
+}
+
+// hasColumnOf reports whether the result of a query has been traced to a column of the given relation.
+func (e *evidence) hasColumnOf(database string, relation uint32) bool {
+	return slices.ContainsFunc(e.columns, func(c *column) bool {
+		return c.query.database == database && c.oid == relation
+	})
 }
 
 // eachPostgres visits the databases of the job's queries, unless they are in seqd.
@@ -80,7 +86,9 @@ func (e *evidence) eachPostgres(ctx context.Context, visit func(database string,
 	visited := map[string]bool{}
 	for _, q := range e.queries {
 		_, err := e.run.source(ctx, q.database) // The job's own queries report a failed connection.
-		if s := e.run.sources[q.database]; err == nil && !s.isSeqd && !visited[q.database] {
+		s := e.run.sources[q.database]
+		isPostgres := err == nil && !s.isSeqd
+		if isPostgres && !visited[q.database] {
 			visited[q.database] = true
 			visit(q.database, s)
 		}
@@ -173,6 +181,7 @@ func (s *source) awaitWriters(ctx context.Context, f *footprint, limit time.Dura
 
 	deadline := time.Now().Add(limit)
 	isNew := func(w writer) bool { return !s.openWriters[w.id] }
+	isUnrelated := func(w writer) bool { return !awaited[w.id] || !f.includes(w) }
 
 	for slices.ContainsFunc(left, isNew) && time.Now().Before(deadline) {
 		if err := sleep(ctx, pollInterval); err != nil {
@@ -184,7 +193,7 @@ func (s *source) awaitWriters(ctx context.Context, f *footprint, limit time.Dura
 			return left, err
 		}
 
-		left = slices.DeleteFunc(now, func(w writer) bool { return !awaited[w.id] || !f.includes(w) })
+		left = slices.DeleteFunc(now, isUnrelated)
 	}
 
 	for _, w := range left {
