@@ -46,7 +46,8 @@ type ArchiveProblem struct {
 func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 	reports := v.archiveReports()
 	// Each node describes an outage differently, and only the leader knows why its writes fail.
-	if len(reports) > 0 && (reports[0].Unavailable || v.archiveBlock() != "") {
+	hasOutage := len(reports) > 0 && (reports[0].Unavailable || v.archiveBlock() != "")
+	if hasOutage {
 		first := reports[0]
 		reports = slices.DeleteFunc(reports, func(r archiveReport) bool { return r.Option == first.Option })
 		if first.Problem != "" {
@@ -64,16 +65,21 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 	}
 
 	for _, r := range reports {
-		p := ArchiveProblem{Text: r.Problem, Remedy: r.Remedy}
 		names := nodes[r.Problem]
 		delete(nodes, r.Problem)
 
-		switch {
-		case r.Problem == "" || len(names) == 0:
+		isRepeated := len(names) == 0
+		if r.Problem == "" || isRepeated {
 			continue
+		}
+
+		p := ArchiveProblem{Text: r.Problem, Remedy: r.Remedy}
+		switch {
 		case len(names) >= len(v.Nodes):
+			// The whole cluster has the problem, so the text names no node.
 		case len(names) == 1:
-			p.Text, p.own = "node "+names[0]+": "+p.Text, p.Text
+			p.own = p.Text
+			p.Text = "node " + names[0] + ": " + p.Text
 		default:
 			p.Text = "nodes " + strings.Join(names, ", ") + ": " + p.Text
 		}
@@ -94,9 +100,13 @@ func (p ArchiveProblem) withRemedy(text string) string {
 
 // archiveBlock returns the reason why the archive keeps the cluster, including the contacted node, from serving, or "".
 func (v *View) archiveBlock() string {
+	if !lacksLeader(v.Own) {
+		return ""
+	}
+
+	decidingNode := cmp.Or(v.Leader, v.Contacted)
 	for _, n := range v.Nodes {
-		if h := v.healthOf(n); n.ID == cmp.Or(v.Leader, v.Contacted) && h != nil && lacksLeader(v.Own) &&
-			(h.Reason == peer.ReasonArchive || h.Reason == peer.ReasonFenced) {
+		if h := v.healthOf(n); n.ID == decidingNode && isBlockedByArchive(h) {
 			return h.Detail
 		}
 	}
@@ -104,18 +114,30 @@ func (v *View) archiveBlock() string {
 	return ""
 }
 
+// isBlockedByArchive reports whether the archive keeps a node from serving.
+func isBlockedByArchive(h *peer.Health) bool {
+	return h != nil && (h.Reason == peer.ReasonArchive || h.Reason == peer.ReasonFenced)
+}
+
 // lacksLeader reports whether a leader that does not serve is enough to explain a node's health.
 func lacksLeader(h *peer.Health) bool {
-	return h != nil && slices.Contains([]peer.Reason{peer.ReasonArchive, peer.ReasonFenced, peer.ReasonStarting,
-		peer.ReasonNoLeader, peer.ReasonCannotCommit}, h.Reason)
+	if h == nil {
+		return false
+	}
+
+	switch h.Reason {
+	case peer.ReasonArchive, peer.ReasonFenced, peer.ReasonStarting, peer.ReasonNoLeader, peer.ReasonCannotCommit:
+		return true
+	}
+	return false
 }
 
 // addArchiveProblems never makes a node unavailable. During an outage, a health check would restart the node, which
 // could then not serve until the archive is back.
 func (h *Health) addArchiveProblems(problems []ArchiveProblem) {
 	for _, p := range problems {
-		i := slices.IndexFunc(h.Reasons, func(r string) bool { return strings.Contains(r, cmp.Or(p.own, p.Text)) })
-		if i >= 0 {
+		mentionsProblem := func(reason string) bool { return strings.Contains(reason, cmp.Or(p.own, p.Text)) }
+		if i := slices.IndexFunc(h.Reasons, mentionsProblem); i >= 0 {
 			h.Reasons[i] = p.withRemedy(h.Reasons[i])
 		} else {
 			h.add(Degraded, "%s", p.withRemedy(p.Text))
