@@ -36,7 +36,7 @@ func TestGoingBack(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRelease)
 
 	old := seqdserver.ReleaseForTest(t, newestWithOlderFormat())
-	steps := manual.Blocks(manual.Section(t, "docs/clusters.md", "Going back"))
+	steps := manual.Blocks(manual.Section(t, "docs/upgrading.md", "Going back"))
 
 	for name, archived := range map[string]bool{"without an archive": false, "with an archive": true} {
 		t.Run(name, func(t *testing.T) { goBack(newArchiveSite(t, clusterNodes), old, steps, archived) })
