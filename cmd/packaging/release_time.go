@@ -38,19 +38,20 @@ func parseEpoch(text string) (time.Time, error) {
 	return time.Unix(seconds, 0).UTC(), err
 }
 
-var datedHeading = regexp.MustCompile(`(?m)^## \S+ \((\d{4}-\d\d-\d\d)`)
+// releaseRow matches a row of the changelog's table of releases, and captures its date.
+var releaseRow = regexp.MustCompile(`(?m)^\| [^|]+ \| (\d{4}-\d\d-\d\d) \|`)
 
-// changelogDate returns the date of the newest release in the changelog that has one.
+// changelogDate returns the date of the newest release, which is the first in the changelog's table.
 func changelogDate() (time.Time, error) {
 	text, err := os.ReadFile("CHANGELOG.md")
 	if err != nil {
 		return time.Time{}, err
 	}
 
-	heading := datedHeading.FindSubmatch(text)
-	if heading == nil {
+	row := releaseRow.FindSubmatch(text)
+	if row == nil {
 		return time.Time{}, errors.New("cannot find a release date in CHANGELOG.md; set SOURCE_DATE_EPOCH")
 	}
 
-	return time.Parse(time.DateOnly, string(heading[1]))
+	return time.Parse(time.DateOnly, string(row[1]))
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"os"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -9,7 +11,15 @@ import (
 )
 
 func TestReleaseTimeInSourceArchive(t *testing.T) {
-	const changelog = "## 3.0.0\n\n## 2.0.0 (2020-02-03, commit b)\n\n## 1.0.0 (2019-01-01, commit a)\n"
+	const changelog = `## 3.0.0
+
+## Releases
+
+| Release | Date | Commit |
+|---|---|---|
+| 2.0.0 | 2020-02-03 | b |
+| 1.0.0 | 2019-01-01 | a |
+`
 
 	t.Chdir(t.TempDir())
 	must.OK(t, os.WriteFile("CHANGELOG.md", []byte(changelog), 0o644))
@@ -22,6 +32,21 @@ func TestReleaseTimeInSourceArchive(t *testing.T) {
 		if got := when.Format(time.RFC3339); got != want {
 			t.Errorf("with SOURCE_DATE_EPOCH=%s, the time is %s, want %s", epoch, got, want)
 		}
+	}
+}
+
+// TestChangelogDate reads the real changelog, so that a new layout cannot make the packages take an older date.
+func TestChangelogDate(t *testing.T) {
+	t.Chdir("../..")
+
+	when, err := changelogDate()
+	must.OK(t, err)
+	text, err := os.ReadFile("CHANGELOG.md")
+	must.OK(t, err)
+
+	newest := slices.Max(regexp.MustCompile(`\d{4}-\d\d-\d\d`).FindAllString(string(text), -1))
+	if got := when.Format(time.DateOnly); got != newest {
+		t.Errorf("the date is %s, but the newest one in CHANGELOG.md is %s", got, newest)
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestChangelogDescribesThisVersion checks that the newest section of the changelog has the version that the binary and
-// the packages report.
+// TestChangelogDescribesThisVersion checks that the changelog has a section for the version that the binary and the
+// packages report, before that of any other version.
 func TestChangelogDescribesThisVersion(t *testing.T) {
 	first := func(file, pattern string) string {
 		m := regexp.MustCompile(pattern).FindStringSubmatch(read(t, file))
@@ -17,8 +17,8 @@ func TestChangelogDescribesThisVersion(t *testing.T) {
 	}
 
 	reported := first("cmd/seqd/main.go", `(?m)^const version = "(.+)"`)
-	described := first("CHANGELOG.md", `(?m)^## (\S+)`)
+	described := first("CHANGELOG.md", `(?m)^## (\d\S*)`)
 	if reported != described {
-		t.Errorf("cmd/seqd/main.go has the version %s, but CHANGELOG.md begins with %s", reported, described)
+		t.Errorf("cmd/seqd/main.go has the version %s, but CHANGELOG.md describes %s", reported, described)
 	}
 }
