@@ -29,12 +29,12 @@ type adminServer struct {
 	server  *admin.Server
 	ring    *console.Ring
 	claim   *node.Claim
-	current atomic.Pointer[running]
+	current atomic.Pointer[runningServer]
 	waits   atomic.Pointer[string] // Description of what the node is waiting for; set only if startup is slow.
 }
 
-// The type "running" holds the components of a started server, from which the admin port gets its data.
-type running struct {
+// runningServer holds the components of a started server, from which the admin port gets its data.
+type runningServer struct {
 	node       *node.Node
 	server     *server.Server
 	directory  *session.Directory
@@ -50,7 +50,7 @@ type running struct {
 	ownStatements atomic.Uint64
 }
 
-func openAdmin(cfg *config.Serve, gate *access, refused *refusals, claim *node.Claim, ring *console.Ring,
+func openAdmin(cfg *config.Serve, gate *access, refused *refusalAuditor, claim *node.Claim, ring *console.Ring,
 	logger *slog.Logger) (*adminServer, error) {
 	if cfg.AdminListen == "" {
 		return nil, nil
@@ -67,7 +67,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, claim *node.C
 		Version:        cfg.Version,
 		State:          w.state,
 		NextvalLatency: latency.Nextval.Read,
-		TurnedAway:     refused.at("admin"),
+		TurnedAway:     refused.callbackFor("admin"),
 		Logger:         logger,
 		Console:        &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil},
 		TLS:            gate.tls(),
@@ -86,7 +86,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, claim *node.C
 
 // attach connects the admin port to the server x once that server has started. It also fills in the memory limit
 // in x.
-func (w *adminServer) attach(x *running) {
+func (w *adminServer) attach(x *runningServer) {
 	if w != nil {
 		x.memory = availableMemory("/")
 		x.storage.read = func() storageState { return readStorage(x.node) }

@@ -24,7 +24,7 @@ type archiveSource interface {
 	Catalog() *engine.Catalog
 }
 
-func (x *running) archiveState() *admin.Archive {
+func (x *runningServer) archiveState() *admin.Archive {
 	return describeArchive(x.node, x.access.member.usage.RecentRates)
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // eachOffline calls visit for each offline sequence. It does nothing on a single node.
-func (x *running) eachOffline(visit func(*engine.Database, *engine.Sequence, admin.OfflineSequence)) {
+func (x *runningServer) eachOffline(visit func(*engine.Database, *engine.Sequence, admin.OfflineSequence)) {
 	all := x.access.member.forward.OfflineStatus()
 	catalog := x.node.Catalog()
 	for _, s := range all {
@@ -37,7 +37,7 @@ func (x *running) eachOffline(visit func(*engine.Database, *engine.Sequence, adm
 }
 
 // offline returns the data for the offline metrics and for /readyz?offline.
-func (x *running) offline() (o admin.Offline) {
+func (x *runningServer) offline() (o admin.Offline) {
 	x.eachOffline(func(_ *engine.Database, _ *engine.Sequence, s admin.OfflineSequence) {
 		o.Sequences = append(o.Sequences, s)
 	})

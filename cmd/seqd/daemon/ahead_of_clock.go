@@ -45,7 +45,7 @@ func furthestAhead(levels []fillLevel) (timed []fillLevel) {
 func (f *exhaustionMonitor) warnAhead() {
 	ahead := map[engine.SequenceID]bool{}
 	logged := 0
-	for _, l := range furthestAhead(f.levels()) {
+	for _, l := range furthestAhead(f.leaderFillLevels()) {
 		switch {
 		case !f.tooFarAhead(&l):
 		case f.ahead[l.ID]:

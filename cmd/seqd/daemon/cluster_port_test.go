@@ -36,7 +36,7 @@ func TestClusterKeyIsPrivate(t *testing.T) {
 		}}
 		var log bytes.Buffer
 
-		port, err := openClusterPort(cfg, &refusals{}, slog.New(slog.NewTextHandler(&log, nil)))
+		port, err := openClusterPort(cfg, &refusalAuditor{}, slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,8 +51,8 @@ all:
 			at, ok := m.node.Replicated(id)
 
 			o := db.OutlookOf(seq, &engine.SequenceUse{Position: at}, now)
-			if ok && (f.full(o.Room) || (o.ByClock && o.Seconds < f.within.Seconds()) || o.Ahead > maxAhead) &&
-				m.usage.Track(id, at) {
+			dueByClock := o.ByClock && o.Seconds < f.within.Seconds()
+			if ok && (f.reachedUsedThreshold(o.Room) || dueByClock || o.Ahead > maxAhead) && m.usage.Track(id, at) {
 				found++
 			}
 		}

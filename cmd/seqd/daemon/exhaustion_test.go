@@ -162,7 +162,7 @@ func TestRemedies(t *testing.T) {
 	})
 
 	f, _ := manualMonitor(s.member)
-	levels := f.levels()
+	levels := f.leaderFillLevels()
 	if last := levels[len(levels)-1].name; last != "laps" {
 		t.Errorf("the least exhausted sequence is %s, want laps", last)
 	}

@@ -27,7 +27,7 @@ func (c *inProcessConn) LocalAddr() net.Addr { return c.from }
 const consoleStatementTimeout = "1500"
 
 // connectInProcess opens a read-only superuser session on this server, without a socket.
-func (x *running) connectInProcess(ctx context.Context, from net.Addr) (*pgx.Conn, error) {
+func (x *runningServer) connectInProcess(ctx context.Context, from net.Addr) (*pgx.Conn, error) {
 	cfg, err := conninfo.InProcess(x.access.superuser(), x.access.database(), func() net.Conn {
 		client, server := net.Pipe()
 		go x.server.ServeConn(&inProcessConn{Conn: server, from: from})

@@ -99,8 +99,8 @@ func (k *keyMonitor) scan(work *oneproc.Background) {
 	}
 }
 
-// The method "known" returns the result of the last scan, sorted by the fraction of values used, highest first.
-func (k *keyMonitor) known() []keyLevel {
+// scannedLevels returns the result of the last scan, sorted by the fraction of values used, highest first.
+func (k *keyMonitor) scannedLevels() []keyLevel {
 	if levels := k.levels.Load(); levels != nil {
 		return *levels
 	}
@@ -168,7 +168,7 @@ func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Sus
 	}
 
 	if k.source.Serving() {
-		for i, l := range k.known() {
+		for i, l := range k.scannedLevels() {
 			if i < shownSequences || (l.Ending && i < shownEnding) {
 				furthest = append(furthest, l.Sequence)
 			}

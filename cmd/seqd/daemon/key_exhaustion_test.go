@@ -28,7 +28,7 @@ func TestKeyMonitor(t *testing.T) {
 	var log bytes.Buffer
 	k := &keyMonitor{
 		source: source,
-		full:   (&exhaustionMonitor{used: 0.8}).full,
+		full:   (&exhaustionMonitor{used: 0.8}).reachedUsedThreshold,
 		log:    slog.New(slog.NewTextHandler(&log, nil)),
 	}
 	for _, step := range []struct {
@@ -77,10 +77,10 @@ func TestConsoleOfFollowerShowsExhaustedKey(t *testing.T) {
 	connect(t, srv).ask(simple(t, `CREATE EXTENSION seqd_keys; CREATE SEQUENCE seats MAXVALUE 3; CREATE SEQUENCE roomy;
 		INSERT INTO sequence_keys VALUES ('seats', 'a', 3), ('roomy', 'a', 3)`), 1)
 	f := &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog}
-	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.full}
+	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.reachedUsedThreshold}
 	f.keys.scan(nil)
 
-	list := (&running{node: m.node, access: &access{member: m}, exhaustion: f}).sequences()
+	list := (&runningServer{node: m.node, access: &access{member: m}, exhaustion: f}).sequences()
 	for _, s := range list {
 		if exhausted := s.KeyLow && s.KeyLeft == 0; exhausted != (s.Name == "seats") {
 			t.Errorf("%+v", s)

@@ -11,10 +11,10 @@ import (
 	"seqd/server/audit"
 )
 
-// The type "refusals" writes audit log entries for refused requests. The admin port and the cluster port allow some
-// requests only from the OS user who runs the server, and refuse them from other local users. At most one entry per
-// minute is written for each user and port.
-type refusals struct {
+// refusalAuditor writes audit log entries for refused requests. The admin port and the cluster port allow some requests
+// only from the OS user who runs the server, and refuse them from other local users. At most one entry per minute is
+// written for each user and port.
+type refusalAuditor struct {
 	audit    audit.Sink
 	now      func() time.Time
 	throttle logsink.Throttle[refusal]
@@ -23,9 +23,9 @@ type refusals struct {
 // refusal is the key by which audit entries are rate limited.
 type refusal struct{ port, who string }
 
-// The method "at" returns a callback for the named port ("admin" or "cluster"). The port calls it on refusing a
-// connection, to write an audit log entry.
-func (r *refusals) at(port string) func(string, error) {
+// callbackFor returns a callback for the named port ("admin" or "cluster"). The port calls it on refusing a connection,
+// to write an audit log entry.
+func (r *refusalAuditor) callbackFor(port string) func(string, error) {
 	return func(from string, why error) {
 		address, _, _ := net.SplitHostPort(from)
 		who := "unknown"

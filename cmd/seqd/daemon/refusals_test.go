@@ -18,10 +18,10 @@ func (e *events) Record(x audit.Event) { *e = append(*e, x) }
 func TestRefusalsDoNotFlood(t *testing.T) {
 	var told events
 	now := time.Unix(0, 0)
-	r := &refusals{audit: &told, now: func() time.Time { return now }}
+	r := &refusalAuditor{audit: &told, now: func() time.Time { return now }}
 	const from = "127.0.0.1:4711"
 
-	try := func(port string, u loopback.User) { r.at(port)(from, &loopback.UntrustedError{User: u}) }
+	try := func(port string, u loopback.User) { r.callbackFor(port)(from, &loopback.UntrustedError{User: u}) }
 	for range 1000 {
 		try("cluster", 123456)
 	}

@@ -27,12 +27,12 @@ type startupListener struct {
 	served sync.WaitGroup // Tracks the accept loops.
 }
 
-// The type "borrowed" wraps a listener for the temporary server that rejects logins during startup. Its Close
-// method interrupts Accept but leaves the socket open, so that the real server can take it over.
-type borrowed struct{ net.Listener }
+// borrowedListener wraps a listener for the temporary server that rejects logins during startup. Its Close method
+// interrupts Accept but leaves the socket open, so that the real server can take it over.
+type borrowedListener struct{ net.Listener }
 
 // Close implements net.Listener.
-func (b borrowed) Close() error { return setDeadline(b.Listener, time.Unix(1, 0)) }
+func (b borrowedListener) Close() error { return setDeadline(b.Listener, time.Unix(1, 0)) }
 
 func setDeadline(l net.Listener, t time.Time) error {
 	// The TCP and Unix listeners of package net have this method.
@@ -52,7 +52,7 @@ func (l *startupListener) open(why string) {
 	l.server = server.New(server.Config{Authenticator: l, Wire: l.wire, Logger: l.logger})
 	for _, listener := range l.listeners {
 		// Serve returns when startupListener.close is called.
-		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) })
+		l.served.Go(func() { _ = l.server.Serve(borrowedListener{listener}) })
 	}
 }
 

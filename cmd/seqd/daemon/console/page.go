@@ -233,10 +233,9 @@ func byName(a, b *Sequence) int {
 	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
 }
 
-// The method "state" classifies the sequence as "good", "warn" or "bad", depending on how close it is to
-// exhaustion.
-func (s *Sequence) state(now time.Time) string {
-	switch seconds, _ := s.lasts(now); {
+// exhaustionState classifies the sequence as "good", "warn" or "bad", depending on how close it is to exhaustion.
+func (s *Sequence) exhaustionState(now time.Time) string {
+	switch seconds, _ := s.secondsToExhaustion(now); {
 	case s.exhausted(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
 		return bad
 	case s.Ending:
@@ -266,7 +265,7 @@ func (s *Sequence) concern() int {
 // horizon returns the number of seconds until the sequence is exhausted, for sorting. A sequence without a
 // prediction, as in its first hour, is assumed to continue at its current rate, but at least at one value per hour.
 func (s *Sequence) horizon(now time.Time) float64 {
-	if seconds, _ := s.lasts(now); s.Cycle || !math.IsInf(seconds, 1) {
+	if seconds, _ := s.secondsToExhaustion(now); s.Cycle || !math.IsInf(seconds, 1) {
 		return seconds
 	}
 	return s.Left / max(s.PerSecond, 1/time.Hour.Seconds())
@@ -275,11 +274,11 @@ func (s *Sequence) horizon(now time.Time) float64 {
 // exhausted reports whether the sequence has no values left and does not cycle.
 func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
-// The method "lasts" predicts the number of seconds until the sequence is exhausted, or returns +Inf if it cannot.
-// It uses the current allocation rate or, for an idle sequence, the average rate of the last day. The second result
-// is a phrase that tells the user which rate was used. The current rate includes values from keys, so it cannot be
-// used for a sequence that has keys.
-func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
+// secondsToExhaustion predicts the number of seconds until the sequence is exhausted, or returns +Inf if it cannot. It
+// uses the current allocation rate or, for an idle sequence, the average rate of the last day. The second result is a
+// phrase that tells the user which rate was used. The current rate includes values from keys, so it cannot be used for
+// a sequence that has keys.
+func (s *Sequence) secondsToExhaustion(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.exhausted():
 		return 0, ""
@@ -299,14 +298,14 @@ func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 		Name:        visible(s.Name),
 		Database:    visible(s.Database),
 		Left:        count(s.Left),
-		State:       s.state(now),
+		State:       s.exhaustionState(now),
 		Rate:        rate(s.PerSecond),
 		PercentLeft: fmt.Sprintf("%.1f", 100*(1-s.Used)),
 	}
 	v.describeKind(&s)
 	v.describeOffline(s.Offline)
 
-	seconds, at := s.lasts(now)
+	seconds, at := s.secondsToExhaustion(now)
 	if !math.IsInf(seconds, 1) {
 		v.End = long(seconds) + at
 	}

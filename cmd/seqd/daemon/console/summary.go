@@ -113,7 +113,7 @@ func problems(d *Data, v *page) (all []problem) {
 
 	low := 0
 	for i := range d.Sequences {
-		if d.Sequences[i].state(d.Now) != good {
+		if d.Sequences[i].exhaustionState(d.Now) != good {
 			low++
 		}
 	}
