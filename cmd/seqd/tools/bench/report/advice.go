@@ -188,7 +188,7 @@ func (v *page) describeGain(d decision) string {
 // saving states the gain of the recommended size as time, which users can compare with the time of their inserts. For
 // the smallest size, it describes the fastest other one. It returns nothing if the run has measured inserts.
 func (v *page) saving(d decision) []fact {
-	p, base := v.Points[d.points[0]], v.at(d.target, d.points[0])
+	p, base := v.Points[d.points[0]], v.cellAt(d.target, d.points[0])
 	i := d.size
 	if i == 0 {
 		i = d.fastest()
@@ -211,7 +211,7 @@ func (v *page) saving(d decision) []fact {
 // describeBounds gives the evidence for a narrowed verdict, and the costs of the smallest size that it allows.
 func (v *page) describeBounds(d decision) []fact {
 	facts := []fact{{"Gain", v.describeDoubt(d)}}
-	if v.at(d.target, d.points[d.size]) != nil {
+	if v.cellAt(d.target, d.points[d.size]) != nil {
 		for _, f := range v.costs(d) {
 			first, size := utf8.DecodeRuneInString(f.Value)
 			facts = append(facts, fact{
@@ -226,7 +226,7 @@ func (v *page) describeBounds(d decision) []fact {
 
 // costs describes the values that the recommended size loses and returns out of order.
 func (v *page) costs(d decision) []fact {
-	c := v.at(d.target, d.points[d.size])
+	c := v.cellAt(d.target, d.points[d.size])
 	p := v.Points[d.points[d.size]]
 	lost := "No values are lost when a session closes."
 	if p.Cache > 1 {

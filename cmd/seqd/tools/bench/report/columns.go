@@ -20,7 +20,7 @@ func numeric(header, about string, show func(float64) string, of func(*cell) flo
 		func(c *cell) bool { return known(of(c)) }}
 }
 
-func ratioColumn(about string, of func(*cell) relative) column {
+func ratioColumn(about string, of func(*cell) baselineRatio) column {
 	return column{"ratio", about,
 		func(c *cell) string {
 			r := of(c)
@@ -62,14 +62,15 @@ func (v *page) groups() []group {
 	if targets > 1 {
 		rate = append(rate, ratioColumn("throughput relative to "+first+
 			", compared round by round, with its margin of error (95% confidence), or ? if there were too few rounds to trust it",
-			func(c *cell) relative { return c.ratio }))
+			func(c *cell) baselineRatio { return c.ratio }))
 	}
 
 	cost := []column{
 		numeric("CPU s/M", "server CPU seconds per million "+v.unit(), digits, func(c *cell) float64 { return c.cpu }),
 	}
 	if targets > 1 {
-		cost = append(cost, ratioColumn("CPU time relative to "+first, func(c *cell) relative { return c.cpuRatio }))
+		cost = append(cost, ratioColumn("CPU time relative to "+first,
+			func(c *cell) baselineRatio { return c.cpuRatio }))
 	}
 
 	cost = append(cost,
@@ -99,8 +100,8 @@ func (v *page) groups() []group {
 	}
 }
 
-// The function "shown" returns a copy of the column groups without the columns that would be empty in every row.
-func shown(list []group, cells []cell) []group {
+// withoutEmptyColumns returns a copy of the column groups without the columns that would be empty in every row.
+func withoutEmptyColumns(list []group, cells []cell) []group {
 	var out []group
 	for _, g := range list {
 		var columns []column

@@ -176,7 +176,7 @@ func newPlot(f figure) *plot.Plot {
 		p.Add(rings(s.marks))
 	}
 
-	p.Add(tags(f.series))
+	p.Add(tagPlotter(f.series))
 	f.x.apply(&p.X, xlow, xhigh)
 	f.y.apply(&p.Y, ylow, yhigh)
 	return p

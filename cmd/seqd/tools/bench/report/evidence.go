@@ -20,7 +20,7 @@ func (v *page) evidence() (header []string, rows [][]string) {
 	for _, d := range v.mainDecisions() {
 		name := v.shortName(d.target)
 		for i, point := range d.points {
-			c := v.at(d.target, point)
+			c := v.cellAt(d.target, point)
 			if c == nil {
 				continue
 			}

@@ -172,7 +172,7 @@ func (v *page) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []seri
 	for t, target := range v.Targets {
 		s := series{target: t, name: target.Name}
 		for i, p := range f.points {
-			if c := v.at(t, p); c != nil {
+			if c := v.cellAt(t, p); c != nil {
 				if m, ok := of(i, c); ok && known(m.x) && known(m.y) {
 					s.marks = append(s.marks, m)
 				}
@@ -264,9 +264,9 @@ func (v *page) tradeOff(f family) figure {
 	return fig
 }
 
-// The method "flat" returns a data point without an error bar. It is used for a value that is computed once from
-// the totals of all rounds, and so has no minimum or maximum to show.
-func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
+// markWithoutErrorBar returns a data point without an error bar. It is used for a value that is computed once from the
+// totals of all rounds, and so has no minimum or maximum to show.
+func (v *page) markWithoutErrorBar(c *cell, y float64, what string) (mark, bool) {
 	return mark{x: float64(v.Points[c.point].Cache), y: y, low: y, high: y, tip: v.tip(c, what)}, true
 }
 
@@ -277,7 +277,7 @@ func (v *page) lossAlongCache(f family) figure {
 		x:     v.cacheScale(f),
 		y:     scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
-			return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value"))
+			return v.markWithoutErrorBar(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value"))
 		}),
 	}
 }
@@ -289,7 +289,7 @@ func (v *page) killsAlongCache(f family) figure {
 		x:     v.cacheScale(f),
 		y:     scale{label: "values lost per kill (kill -9) under this load", form: logarithmic1p, show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
-			return v.flat(c, c.perKill, "a kill loses "+pluralOf(c.perKill, "value"))
+			return v.markWithoutErrorBar(c, c.perKill, "a kill loses "+pluralOf(c.perKill, "value"))
 		}),
 	}
 }
@@ -301,7 +301,7 @@ func (v *page) cpuAlongCache(f family) figure {
 		x:     v.cacheScale(f),
 		y:     scale{label: "CPU seconds per million " + v.unit(), show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
-			return v.flat(c, c.cpu, digits(c.cpu)+" CPU seconds per million "+v.unit())
+			return v.markWithoutErrorBar(c, c.cpu, digits(c.cpu)+" CPU seconds per million "+v.unit())
 		}),
 	}
 }
@@ -380,7 +380,7 @@ func (v *page) latencies() []figure {
 
 		fig.id = slug(fig.id)
 		for t, target := range v.Targets {
-			if c := v.at(t, p); c != nil && c.latency.TotalCount() > 0 {
+			if c := v.cellAt(t, p); c != nil && c.latency.TotalCount() > 0 {
 				fig.series = append(fig.series, series{t, target.Name, latencyMarks(target.Name, c.latency)})
 			}
 		}

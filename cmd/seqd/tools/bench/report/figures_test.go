@@ -64,7 +64,7 @@ func TestTradeOff(t *testing.T) {
 		t.Errorf("labels %q, chosen %q", labels, chosen)
 	}
 
-	c := v.at(1, f.points[3])
+	c := v.cellAt(1, f.points[3])
 	if m := fig.series[1].marks[3]; m.x != c.perLoss || m.y != c.rate.median || m.low > m.y || m.high < m.y ||
 		m.tip != "postgres, 8 clients, CACHE 64: 99,409 values/s (±3.8%), loses 27.9 values" {
 		t.Errorf("%+v", m)

@@ -174,7 +174,7 @@ func (v *page) pageTargets() []pageTarget {
 
 func (v *page) pageTable() pageTable {
 	t := pageTable{Before: len(v.axes.varying) + 1}
-	list := shown(v.groups(), v.cells)
+	list := withoutEmptyColumns(v.groups(), v.cells)
 	for _, x := range v.axes.varying {
 		t.Axes = append(t.Axes, x.header)
 	}

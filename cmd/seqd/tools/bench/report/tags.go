@@ -9,9 +9,9 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// The type "tags" is a plotter that draws the labels of data points. A label never overlaps a marker, an error bar or
-// another label, and is omitted if it fits nowhere. Points that are highlighted with a circle get their labels first.
-type tags []series
+// tagPlotter draws the labels of data points. A label never overlaps a marker, an error bar or another label, and is
+// omitted if it fits nowhere. Points that are highlighted with a circle get their labels first.
+type tagPlotter []series
 
 func tagStyle() text.Style {
 	sty := plainInk
@@ -20,7 +20,7 @@ func tagStyle() text.Style {
 	return sty
 }
 
-func (t tags) Plot(c draw.Canvas, p *plot.Plot) {
+func (t tagPlotter) Plot(c draw.Canvas, p *plot.Plot) {
 	x, y := p.Transforms(&c)
 	sty := tagStyle()
 	taken := t.marked(x, y)
@@ -77,7 +77,7 @@ func placeTag(c draw.Canvas, label string, point vg.Point, taken, lines []vg.Rec
 }
 
 // lines returns closely spaced points, as empty boxes, along the lines that connect the markers.
-func (t tags) lines(x, y func(float64) vg.Length) []vg.Rectangle {
+func (t tagPlotter) lines(x, y func(float64) vg.Length) []vg.Rectangle {
 	const steps = 100
 	var list []vg.Rectangle
 	for _, s := range t {
@@ -95,7 +95,7 @@ func (t tags) lines(x, y func(float64) vg.Length) []vg.Rectangle {
 }
 
 // marked returns the bounding boxes of all markers, their error bars, and the circles that highlight them.
-func (t tags) marked(x, y func(float64) vg.Length) []vg.Rectangle {
+func (t tagPlotter) marked(x, y func(float64) vg.Length) []vg.Rectangle {
 	var list []vg.Rectangle
 	for _, s := range t {
 		for _, m := range s.marks {
@@ -123,7 +123,7 @@ func meets(box vg.Rectangle, others []vg.Rectangle) bool {
 }
 
 // GlyphBoxes implements plot.GlyphBoxer. It reserves space for the labels around the data points.
-func (t tags) GlyphBoxes(p *plot.Plot) []plot.GlyphBox {
+func (t tagPlotter) GlyphBoxes(p *plot.Plot) []plot.GlyphBox {
 	var list []plot.GlyphBox
 	for _, s := range t {
 		for _, m := range s.marks {

@@ -19,7 +19,7 @@ func TestLabelsAvoidErrorBars(t *testing.T) {
 
 		var drawn recorder.Canvas
 		c := p.DataCanvas(draw.NewCanvas(&drawn, figureWidth, figureHeight))
-		tags(f.series).Plot(c, p)
+		tagPlotter(f.series).Plot(c, p)
 
 		x, y := p.Transforms(&c)
 		var bars []vg.Rectangle
