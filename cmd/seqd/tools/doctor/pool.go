@@ -44,7 +44,7 @@ func (b *collision) coverPools(value int64) {
 	end, fits := alignedAt(s, value)
 	if mayBePooled(b.Conflict) && fits && s.Later(end, b.Last) &&
 		sequence.Distance(end, b.Last)/step(s) <= nearCalls && !skipsMost(s, end) {
-		b.end = end
+		b.lastBeforeGap = end
 		b.Last = end
 	}
 }

@@ -11,17 +11,17 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// readRows searches the columns of each sequence for the values after the forward coordinate that the function "after"
-// returns. It stores the furthest value that counts in member.rows, and returns the values that are set aside. A leap
-// across a large gap causes a warning.
+// readRows searches the columns of each sequence for the values after the forward coordinate that startAfter returns.
+// It stores the furthest value that counts in member.rows, and returns the values that are set aside. A leap across a
+// large gap causes a warning.
 func (in *inspection) readRows(
-	ctx context.Context, members []*member, after func(*member) (at int64, leap bool),
+	ctx context.Context, members []*member, startAfter func(*member) (at int64, leap bool),
 ) map[*member]pginspect.Rows {
 	var searches []pginspect.RowSearch
 	var searched []*member
 	for _, m := range members {
 		s := in.sequences[m.s.OID]
-		if at, leap := after(m); s != nil && at < bounds(s).last {
+		if at, leap := startAfter(m); s != nil && at < bounds(s).last {
 			q := s.Ahead()
 			q.From = m.direction().convert(at + 1)
 			q.Leap = leap

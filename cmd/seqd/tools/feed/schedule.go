@@ -38,9 +38,9 @@ func (j job) maxWait() time.Duration {
 
 // background tracks the jobs that are waiting for locks.
 type background struct {
-	mu    sync.Mutex
-	jobs  map[*member]job // By their first member.
-	again bool            // Whether a job has ended after which the databases should be read again.
+	mu        sync.Mutex
+	jobs      map[*member]job // By their first member.
+	pollAgain bool            // Whether a job has ended after which the databases should be read again.
 }
 
 // has reports whether a background job is already working on one of the sequences of j.
@@ -87,15 +87,15 @@ func (b *background) remove(j job, again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.jobs, j[0])
-	b.again = b.again || again
+	b.pollAgain = b.pollAgain || again
 }
 
-// collect returns and resets the field "again".
+// collect returns and resets b.pollAgain.
 func (b *background) collect() (again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	again = b.again
-	b.again = false
+	again = b.pollAgain
+	b.pollAgain = false
 	return again
 }
 
@@ -103,7 +103,7 @@ func (b *background) collect() (again bool) {
 func (b *background) busy() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.jobs) > 0 || b.again
+	return len(b.jobs) > 0 || b.pollAgain
 }
 
 // blockers caches the result of target.readBlockers during one task.

@@ -40,8 +40,8 @@ func TestExtremePools(t *testing.T) {
 	} {
 		s := &Sequence{Increment: c.increment, Min: lowest, Max: highest, Last: c.next}
 		found := check{Conflict: Conflict{Sequence: s, Column: &Column{Formula: &plain}, Furthest: c.furthest}}
-		if found.from() != c.from || found.PastFurthest() != c.past {
-			t.Errorf("%+v: from %d, past %d", c, found.from(), found.PastFurthest())
+		if found.searchStart() != c.from || found.PastFurthest() != c.past {
+			t.Errorf("%+v: from %d, past %d", c, found.searchStart(), found.PastFurthest())
 		}
 	}
 }

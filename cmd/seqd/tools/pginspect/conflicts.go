@@ -117,9 +117,9 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 // unchanged. An ORM such as Hibernate may then fill the column with the skipped values.
 func (c *check) skips() bool { return c.Column.Formula.Plain() && c.Sequence.step() > 1 }
 
-// The method from returns the first value that can be a conflict. Usually that is the sequence's next value v. With
-// a larger increment, a pooled allocator may use the values just before v, so the result is v-increment+1.
-func (c *check) from() int64 {
+// searchStart returns the first value that can be a conflict. Usually that is the sequence's next value v. With a
+// larger increment, a pooled allocator may use the values just before v, so the result is v-increment+1.
+func (c *check) searchStart() int64 {
 	s := c.Sequence
 	next, _ := s.Next()
 	switch {
@@ -136,7 +136,7 @@ func (c *check) from() int64 {
 func findFurthest(ctx context.Context, conn *pgclient.Conn, checks []*check) ([]*check, error) {
 	var searches []*search
 	for _, c := range checks {
-		searches = append(searches, c.searches(c.from(), !c.skips(), true)...)
+		searches = append(searches, c.searches(c.searchStart(), !c.skips(), true)...)
 		c.parts = nil
 	}
 
@@ -238,7 +238,7 @@ func (c *check) decide() bool {
 	s := c.Sequence
 	next, more := s.Next()
 	switch {
-	case !s.Read || !more || s.Later(c.from(), c.Furthest):
+	case !s.Read || !more || s.Later(c.searchStart(), c.Furthest):
 		return false
 	case c.Pooled && !s.Later(next, c.Furthest):
 		c.Collides, c.Last = true, c.PastFurthest()
@@ -259,7 +259,7 @@ func findFirst(ctx context.Context, conn *pgclient.Conn, checks []*check) error 
 			colliding = append(colliding, c.searches(next, !c.Pooled, false)...)
 		}
 		if c.skips() {
-			skipped = append(skipped, c.searches(c.from(), false, false)...)
+			skipped = append(skipped, c.searches(c.searchStart(), false, false)...)
 		}
 	}
 

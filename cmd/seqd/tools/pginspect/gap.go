@@ -25,9 +25,9 @@ type walk struct {
 	task
 	check *check
 	part  tablePart
-	// The field "before" is the last number that the query reached, and "after" is the next one. Both are as the
-	// column stores them.
-	before, after *int64
+	// lastNumber is the last number that the query reached, and nextNumber is the next one. Both are as the column
+	// stores them.
+	lastNumber, nextNumber *int64
 }
 
 // gapSearch holds the arguments of readGap.
@@ -68,8 +68,8 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 
 		for _, w := range active {
 			if !w.check.succeeded(w.part, w.err) {
-				w.after = nil
-			} else if value := w.check.Column.Formula.invert(*w.before); s.Later(value, gap.Before) {
+				w.nextNumber = nil
+			} else if value := w.check.Column.Formula.invert(*w.lastNumber); s.Later(value, gap.Before) {
 				gap.Before = value
 			}
 		}
@@ -77,11 +77,11 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 		active = nil
 		gap.Column = nil
 		for _, w := range walks {
-			if w.after == nil {
+			if w.nextNumber == nil {
 				continue
 			}
 
-			value := w.check.Column.Formula.invert(*w.after)
+			value := w.check.Column.Formula.invert(*w.nextNumber)
 			if !s.Later(value, gap.Before) || sequence.Distance(value, gap.Before) <= q.MaxGap {
 				active = append(active, w)
 			} else if gap.Column == nil || s.Later(gap.After, value) {
@@ -132,7 +132,7 @@ WHERE following IS NULL OR abs(following::numeric - v) > %s ORDER BY v %[1]s LIM
 SELECT reached, (SELECT t.v::int8 FROM (%[2]s) AS t WHERE t.v %[3]s reached ORDER BY t.v %[11]s LIMIT 1) AS following
 FROM (SELECT reached FROM walk WHERE reached IS NOT NULL ORDER BY steps DESC LIMIT 1) AS furthest`,
 			begin, values, further, within, nearer, sign, gap, end, backward, walkSteps, forward)
-	}, &w.before, &w.after)
+	}, &w.lastNumber, &w.nextNumber)
 
 	return &w.task
 }

@@ -85,17 +85,17 @@ func Printable(text string) string {
 func unicodeEscape(r rune) string { return fmt.Sprintf(`\u%04x`, r) }
 func byteEscape(b byte) string    { return fmt.Sprintf(`\x%02x`, b) }
 
-// escape replaces each unprintable character of text with the result of the function "character". It replaces each
-// invalid byte with the result of the function "invalid".
-func escape(text string, character func(rune) string, invalid func(byte) string) string {
+// escape replaces each unprintable character of text with the result of escapeRune. It replaces each invalid byte with
+// the result of escapeByte.
+func escape(text string, escapeRune func(rune) string, escapeByte func(byte) string) string {
 	var b strings.Builder
 	for text != "" {
 		r, size := utf8.DecodeRuneInString(text)
 		switch {
 		case r == utf8.RuneError && size == 1:
-			b.WriteString(invalid(text[0]))
+			b.WriteString(escapeByte(text[0]))
 		case unprintable(r):
-			b.WriteString(character(r))
+			b.WriteString(escapeRune(r))
 		default:
 			b.WriteString(text[:size])
 		}
