@@ -160,7 +160,7 @@ func (d *Database) RelationByOID(oid OID) (Relation, bool) {
 
 // RelationsIn yields the relations in a schema, sorted bytewise by name.
 func (d *Database) RelationsIn(schema OID, yield func(Relation) bool) {
-	d.relationNames.in(d.RelationByOID, schema, yield)
+	d.relationNames.eachInSchema(d.RelationByOID, schema, yield)
 }
 
 // Sequence returns the sequence with the given schema and name.

@@ -149,7 +149,9 @@ func (v *draft) link(o Object) {
 		}
 		v.d.indexOffline(o.OID, 0, o.Offline())
 	case *Table:
-		o.uses(func(seq OID) { v.d.defaults.add(seq, o.OID) }, func(table OID) { v.d.references.add(table, o.OID) })
+		o.eachDependency(func(seq OID) { v.d.defaults.add(seq, o.OID) }, func(table OID) {
+			v.d.references.add(table, o.OID)
+		})
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.add(seq, o.OID) })
 		for _, u := range o.viewUses() {
 			v.d.viewed.add(u.OID, o.OID)
@@ -189,7 +191,7 @@ func (v *draft) unlink(o Object) {
 		}
 		v.d.indexOffline(o.OID, o.Offline(), 0)
 	case *Table:
-		o.uses(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) {
+		o.eachDependency(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) {
 			v.d.references.remove(table, o.OID)
 		})
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
@@ -205,9 +207,9 @@ func (v *draft) unlink(o Object) {
 	v.d.depends.update(o, -1)
 }
 
-// The method "uses" reports the objects that the table depends on. It calls inDefault() for each sequence in a
-// column default, and reference() for each table that a foreign key references.
-func (t *Table) uses(inDefault, reference func(OID)) {
+// eachDependency reports the objects that the table depends on. It calls inDefault() for each sequence in a column
+// default, and reference() for each table that a foreign key references.
+func (t *Table) eachDependency(inDefault, reference func(OID)) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
 			for _, oid := range d.Sequences {

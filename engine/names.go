@@ -170,8 +170,8 @@ func (n *names) delete(by finder, r Relation) {
 	}
 }
 
-// The method "in" yields the relations in a schema, sorted by name.
-func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
+// eachInSchema yields the relations in a schema, sorted by name.
+func (n *names) eachInSchema(by finder, schema OID, yield func(Relation) bool) {
 	key, p := n.page(relationName(schema, ""))
 	if p == nil {
 		return

@@ -32,7 +32,7 @@ func (x *testNames) add(name string) (taken bool) {
 }
 
 func (x *testNames) list(n *names) (list []string) {
-	n.in(x.find, PublicNamespace, func(r Relation) bool {
+	n.eachInSchema(x.find, PublicNamespace, func(r Relation) bool {
 		list = append(list, r.(*Sequence).Name)
 		return true
 	})

@@ -23,13 +23,13 @@ type undo struct {
 	steps []undoStep
 }
 
-// undoStep is one entry of the undo log. It restores either a discarded write (using the fields "write" and "at")
-// or a sequence's previous PrivatePosition (using the fields "oid" and "private").
+// undoStep is one entry of the undo log. It restores either a discarded write or, if write is nil, the previous
+// PrivatePosition of a sequence.
 type undoStep struct {
-	at      int // index in Tx.writes
-	write   Write
-	oid     OID
-	private *PrivatePosition // nil if the sequence had no private position
+	writeIndex int // index in Tx.writes
+	write      Write
+	oid        OID              // the sequence
+	private    *PrivatePosition // nil if the sequence had no private position
 }
 
 // Savepoint returns a savepoint for the current state.
@@ -71,9 +71,9 @@ func (t *Tx) RollbackTo(s *Savepoint) {
 			delete(t.private, step.oid)
 		case step.write == nil:
 			t.private[step.oid] = step.private
-		case step.at < s.writes:
-			t.writes[step.at] = step.write
-			t.at[step.write.key()] = step.at
+		case step.writeIndex < s.writes:
+			t.writes[step.writeIndex] = step.write
+			t.at[step.write.key()] = step.writeIndex
 			t.live++
 		}
 	}
@@ -105,7 +105,7 @@ func (t *Tx) add(w Write) {
 // remove discards the i-th pending write.
 func (t *Tx) remove(i int) {
 	if t.undo.on {
-		t.undo.steps = append(t.undo.steps, undoStep{at: i, write: t.writes[i]})
+		t.undo.steps = append(t.undo.steps, undoStep{writeIndex: i, write: t.writes[i]})
 	}
 	delete(t.at, t.writes[i].key())
 	t.writes[i] = nil

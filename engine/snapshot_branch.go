@@ -21,7 +21,7 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	r.filled[database] = true
 	info := v.d.DatabaseInfo
 
-	next, positions, err := r.tables(roots)
+	next, positions, err := r.buildDatabase(roots)
 	if err != nil {
 		return err
 	}
@@ -46,9 +46,9 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	return nil
 }
 
-// The method "tables" builds a Database from the root nodes of the radix trees that store it. It does not build the
-// lookup indexes. The second result holds the positions of the database's sequences.
-func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[packed], err error) {
+// buildDatabase builds a Database from the root nodes of the radix trees that store it. It does not build the lookup
+// indexes. The second result holds the positions of the database's sequences.
+func (r *Restore) buildDatabase(roots [PartKinds]int) (d *Database, positions dense[packed], err error) {
 	d = &Database{}
 	for _, ok := range []bool{
 		root(r, roots[SchemaParts], &d.schemas),

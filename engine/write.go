@@ -350,7 +350,7 @@ func (v *draft) refsExist(o Object) bool {
 // that owns a sequence.
 func (v *draft) tableRefsExist(t *Table) bool {
 	ok := v.d.viewRefsExist(t) && v.d.triggerRefsExist(t)
-	t.uses(func(seq OID) {
+	t.eachDependency(func(seq OID) {
 		_, found := denseGet(v.d.sequences, seq)
 		ok = ok && found
 	}, func(table OID) {

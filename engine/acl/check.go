@@ -26,11 +26,11 @@ func (a ACL) Options(roles Roles, owner, role OID, want Privileges) Privileges {
 
 type inheritance interface{ Inherits(member, role OID) bool }
 
-// The type "direct" implements the "inheritance" interface by ignoring role memberships, so a role has only its own
+// noInheritance implements the inheritance interface by ignoring role memberships, so a role has only its own
 // privileges.
-type direct struct{}
+type noInheritance struct{}
 
-func (direct) Inherits(member, role OID) bool { return member == role }
+func (noInheritance) Inherits(member, role OID) bool { return member == role }
 
 func (a ACL) options(roles inheritance, owner, role OID, want Privileges) (have Privileges) {
 	if roles.Inherits(role, owner) {
@@ -57,7 +57,7 @@ func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor
 
 	grantor = role
 	for _, r := range roles.Inherited(role) {
-		have := a.options(direct{}, owner, r, want)
+		have := a.options(noInheritance{}, owner, r, want)
 		if have == want {
 			return r, have
 		}
