@@ -14,12 +14,11 @@ const (
 	watchdogInterval = 5 * time.Millisecond
 	// checksPerPeriod is the number of times that the watchdog checks the pollers before it adjusts their number.
 	checksPerPeriod = 20
-	// Thresholds for adjusting the number of pollers; see pollersNeeded. In each period, the watchdog counts the
-	// checks in which all pollers were busy. It may add a poller if that count is at least growAt, and remove one
-	// if the count is at most shrinkAt. A poller is considered fully loaded if it uses the fraction of a CPU core
-	// given by the constant "saturated".
-	growAt, shrinkAt = 16, 1
-	saturated        = 0.8
+	// Thresholds for adjusting the number of pollers; see pollersNeeded. In each period, the watchdog counts the checks
+	// in which all pollers were busy. It may add a poller if that count is at least growAt, and remove one if the count
+	// is at most shrinkAt. A poller is considered fully loaded if it uses fullLoadCPUFraction of a CPU core.
+	growAt, shrinkAt    = 16, 1
+	fullLoadCPUFraction = 0.8
 )
 
 var watchdogRunning atomic.Bool
@@ -122,9 +121,9 @@ func adapt(busy []int, used float64) bool {
 // busy in every sample.
 func pollersNeeded(active, busy int, used float64) int {
 	switch {
-	case busy == checksPerPeriod, busy >= growAt && used >= saturated*float64(active):
+	case busy == checksPerPeriod, busy >= growAt && used >= fullLoadCPUFraction*float64(active):
 		return active + 1
-	case busy <= shrinkAt, used < saturated*float64(active-1):
+	case busy <= shrinkAt, used < fullLoadCPUFraction*float64(active-1):
 		return active - 1
 	}
 
