@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// serve simulates a batch that takes a millisecond and serves the given number of requests. The function "then" runs
-// after the results are delivered, but before the sender pauses. The result is the length of the pause.
-func serve(g *Group, requests int, then func()) time.Duration {
+// serve simulates a batch that takes a millisecond and serves the given number of requests. It calls beforePause after
+// the results are delivered, but before the sender pauses. The result is the length of the pause.
+func serve(g *Group, requests int, beforePause func()) time.Duration {
 	for range requests {
 		g.Join()
 	}
@@ -17,7 +17,7 @@ func serve(g *Group, requests int, then func()) time.Duration {
 		g.Leave()
 	}
 
-	then()
+	beforePause()
 	began := time.Now()
 	g.Pause(time.Millisecond)
 	return time.Since(began)

@@ -44,7 +44,7 @@
 //	recordCommits       records the commit index for the next process    the file of that record
 //
 // While a leader serves, it runs the tasks that Node.becomeServing lists. Raft's own goroutines call logObserver, the
-// callbacks of the transport, and Node.stalled, which owns stall.full. The archiver and the checker have
+// callbacks of the transport, and Node.onLogStall, which owns stall.full. The archiver and the checker have
 // goroutines too.
 //
 // # Order of locks

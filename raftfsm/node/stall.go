@@ -72,9 +72,9 @@ func (s *stall) set(flag *bool, on bool) {
 func (s *stall) setHung(on bool) { s.set(&s.hung, on) }
 func (s *stall) setFull(on bool) { s.set(&s.full, on) }
 
-// The method stalled is a callback for the log store. The store passes an error when it starts waiting for disk
-// space, and nil when it stops waiting.
-func (n *Node) stalled(err error) {
+// onLogStall is a callback for the log store. The store passes an error when it starts waiting for disk space, and nil
+// when it stops waiting.
+func (n *Node) onLogStall(err error) {
 	if err == nil {
 		n.config.Logger.Info("disk space is available again: resuming writes to the Raft log")
 	} else {

@@ -22,10 +22,10 @@ type succession struct {
 	seen map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
 }
 
-// The method leased is called for each leader lease in the Raft log, with the previous lease and the new one. If
-// this is a new leader's first lease, it records the log index as the point at which that leader began to serve. In
-// a cluster with several voters, every leader logs a lease before it serves.
-func (s *succession) leased(index uint64, before, now lease.Record) {
+// observeLease is called for each leader lease in the Raft log, with the previous lease and the new one. If this is a
+// new leader's first lease, it records the log index as the point at which that leader began to serve. In a cluster
+// with several voters, every leader logs a lease before it serves.
+func (s *succession) observeLease(index uint64, before, now lease.Record) {
 	if now.Millis != 0 && (before.Millis == 0 || before.Term != now.Term) {
 		s.began.Store(index)
 	}

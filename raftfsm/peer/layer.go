@@ -83,7 +83,7 @@ func (c *raftConn) Write(b []byte) (int, error) {
 		return c.Conn.Write(b)
 	}
 
-	n, err := c.flow.write(b, min(c.timeout, maxStall), c.moved)
+	n, err := c.flow.write(b, min(c.timeout, maxStall), c.recordProgress)
 	if err == nil {
 		err = c.Conn.SetReadDeadline(time.Now().Add(c.timeout + MaxTransitTime(c.sent)))
 	}
@@ -91,10 +91,10 @@ func (c *raftConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// The method moved is called after part of a large message has been written. It extends the time that
-// Transport.SendingUntil returns. The first bytes of a message do not extend it, because the socket buffer accepts
-// them even if the peer is unreachable.
-func (c *raftConn) moved(bytes int) {
+// recordProgress is called after part of a large message has been written. It extends the time that
+// Transport.SendingUntil returns. The first bytes of a message do not extend it, because the socket buffer accepts them
+// even if the peer is unreachable.
+func (c *raftConn) recordProgress(bytes int) {
 	c.sent += bytes
 	if c.sent > 2*minWindow {
 		wait := min(c.timeout, maxStall) + MaxTransitTime(c.sent)

@@ -31,7 +31,7 @@ func TestRaftRequestReachesOnlyItsMember(t *testing.T) {
 			}()
 
 			if idle {
-				from.spares.missing(b.Addr())
+				from.spares.reserveDials(b.Addr())
 				from.spares.put(b.Addr(), from.dialSpare(b.Addr()))
 			}
 

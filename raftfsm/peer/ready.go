@@ -42,7 +42,7 @@ func (t *Transport) KeepReady(addrs []string) {
 			})
 		}
 
-		for range layer.spares.missing(addr) {
+		for range layer.spares.reserveDials(addr) {
 			dial := func() { layer.spares.put(addr, layer.dialSpare(addr)) }
 			if !t.spawn(dial) {
 				layer.spares.put(addr, nil)
@@ -131,9 +131,9 @@ func (s *spares) keepOnly(addrs []string) {
 	}
 }
 
-// The method missing returns how many more idle connections to addr the pool needs, and counts them as dials in
-// progress. The caller must try to open that many, and report the result of each attempt by calling spares.put.
-func (s *spares) missing(addr string) int {
+// reserveDials returns how many more idle connections to addr the pool needs, and counts them as dials in progress. The
+// caller must try to open that many, and report the result of each attempt by calling spares.put.
+func (s *spares) reserveDials(addr string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -150,7 +150,7 @@ func (s *spares) missing(addr string) int {
 	return n
 }
 
-// put adds the idle connection x to the pool. It must be called once for each connection that spares.missing asked
+// put adds the idle connection x to the pool. It must be called once for each connection that spares.reserveDials asked
 // for. If the connection attempt failed, x is nil.
 func (s *spares) put(addr string, x *spare) {
 	s.mu.Lock()

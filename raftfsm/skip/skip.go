@@ -22,9 +22,9 @@ const (
 	minSkip = 4096
 	// margin is a safety factor, in case a sequence was used faster than its recorded rate.
 	margin = 2
-	// The constant "reservations" is a safety margin for recovery. Recovery assumes that the surviving node's Raft
-	// log may lack up to this many reservations of sequence values.
-	reservations = 4
+	// maxLostReservations is a safety margin for recovery. Recovery assumes that the surviving node's Raft log may lack
+	// up to this many reservations of sequence values.
+	maxLostReservations = 4
 	// usualReservation is the largest number of values that the leader reserves at once for nextval, assuming
 	// default settings.
 	usualReservation = 1 << 17
@@ -38,11 +38,11 @@ func ByReservation(largest uint64) uint64 {
 	if largest == 0 {
 		largest = usualReservation
 	}
-	if largest > math.MaxUint64/reservations {
+	if largest > math.MaxUint64/maxLostReservations {
 		return math.MaxUint64
 	}
 
-	return max(minSkip, reservations*largest)
+	return max(minSkip, maxLostReservations*largest)
 }
 
 // Plan holds the inputs that determine how far each sequence is advanced.

@@ -91,10 +91,9 @@ func (b *boundedLog) lastIndex() uint64 {
 	return b.nextIndex() - 1
 }
 
-// The method older returns how many of the oldest log entries must be dropped so that the rest fit in the given
-// number of bytes. The newest entry is always kept, because the raft library reads it for every message that it
-// sends.
-func (b *boundedLog) older(limit int64) int {
+// excessEntries returns how many of the oldest log entries must be dropped so that the rest fit in the given number of
+// bytes. The newest entry is always kept, because the raft library reads it for every message that it sends.
+func (b *boundedLog) excessEntries(limit int64) int {
 	last := len(b.slots) - 1
 	return sort.Search(max(last, 0), func(i int) bool { return b.slots[last].end-b.slots[i].start <= limit })
 }
@@ -102,7 +101,7 @@ func (b *boundedLog) older(limit int64) int {
 // trailing returns how many of the newest log entries fit in the size limit. Only those entries are kept after a
 // snapshot. The result is 0 if the whole log fits.
 func (b *boundedLog) trailing() uint64 {
-	if n := b.older(b.budget); n > 0 {
+	if n := b.excessEntries(b.budget); n > 0 {
 		return uint64(len(b.slots) - n)
 	}
 	return 0
@@ -111,7 +110,7 @@ func (b *boundedLog) trailing() uint64 {
 // overBudget reports whether a snapshot at the given log index would allow more than b.budget bytes to be removed
 // from the log.
 func (b *boundedLog) overBudget(index uint64) bool {
-	n := min(b.older(b.budget), b.position(index+1))
+	n := min(b.excessEntries(b.budget), b.position(index+1))
 	return n > 0 && b.slots[n-1].end-b.slots[0].start > b.budget
 }
 
@@ -152,7 +151,7 @@ func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 	}
 
 	// The cached entries are always the newest ones, so eviction can stop at the first uncached slot.
-	firstCached := max(b.older(logCacheBytes), len(b.slots)-logCacheEntries)
+	firstCached := max(b.excessEntries(logCacheBytes), len(b.slots)-logCacheEntries)
 	for i := firstCached - 1; i >= 0 && b.slots[i].cached != nil; i-- {
 		b.slots[i].cached = nil
 	}

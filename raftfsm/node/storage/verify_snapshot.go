@@ -42,7 +42,7 @@ func (c *contents) findSnapshot(d *Dir) error {
 
 	for _, name := range slices.Backward(names) {
 		if c.snapshot != nil {
-			if !complete(d, store, name) {
+			if !snapshotHasAllFiles(d, store, name) {
 				c.orphans = append(c.orphans, name)
 			}
 			continue
@@ -94,9 +94,9 @@ func verifySnapshotFile(d *Dir, store *raft.FileSnapshotStore, name string) (*ra
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }
 
-// The function complete reports whether a snapshot has all of its files. The raft library deletes old snapshots
-// file by file, so a crash can leave only some of the files.
-func complete(d *Dir, store *raft.FileSnapshotStore, name string) bool {
+// snapshotHasAllFiles reports whether a snapshot has all of its files. The raft library deletes old snapshots file by
+// file, so a crash can leave only some of the files.
+func snapshotHasAllFiles(d *Dir, store *raft.FileSnapshotStore, name string) bool {
 	list, err := store.List()
 	if err != nil {
 		return true // When in doubt, keep the snapshot.
