@@ -15,11 +15,10 @@ import (
 // place.
 type deferredConstraints struct {
 	checks query.DeferredChecks
-	// These fields hold the modes chosen with SET CONSTRAINTS; true means DEFERRED. The field "each" covers the
-	// constraints that were listed by name. The field "all" covers the rest, and is nil until SET CONSTRAINTS ALL
-	// has run.
-	each map[engine.OID]bool
-	all  *bool
+	// These fields hold the modes chosen with SET CONSTRAINTS; true means DEFERRED. modeByConstraint covers the
+	// constraints that were listed by name. modeForAll covers the rest, and is nil until SET CONSTRAINTS ALL has run.
+	modeByConstraint map[engine.OID]bool
+	modeForAll       *bool
 }
 
 // isDeferred reports whether a constraint is currently checked at the end of the transaction.
@@ -27,11 +26,11 @@ func (p *deferredConstraints) isDeferred(c *engine.Constraint) bool {
 	if !c.Deferrable {
 		return false
 	}
-	if d, named := p.each[c.OID]; named {
+	if d, named := p.modeByConstraint[c.OID]; named {
 		return d
 	}
-	if p.all != nil {
-		return *p.all
+	if p.modeForAll != nil {
+		return *p.modeForAll
 	}
 
 	return c.Deferred
@@ -87,12 +86,12 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 	s.warnOutsideBlock(tag)
 	p := &s.tx.deferred
 	if c.Constraints == nil {
-		p.all = &c.Deferred
-		p.each = nil
+		p.modeForAll = &c.Deferred
+		p.modeByConstraint = nil
 		return tag, s.checkDeferred(false)
 	}
 
-	named := maps.Clone(p.each)
+	named := maps.Clone(p.modeByConstraint)
 	if named == nil {
 		named = map[engine.OID]bool{}
 	}
@@ -113,7 +112,7 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 		}
 	}
 
-	p.each = named
+	p.modeByConstraint = named
 	return tag, s.checkDeferred(false)
 }
 
