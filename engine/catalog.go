@@ -90,7 +90,7 @@ func (c *Catalog) MembersOf(role OID, yield func(*Membership) bool) {
 
 // RolesOf yields the direct memberships of member in other roles, ordered by the OID of the granted role.
 func (c *Catalog) RolesOf(member OID, yield func(*Membership) bool) {
-	c.memberOf.of(member, func(role OID) bool {
+	c.memberOf.eachSecond(member, func(role OID) bool {
 		m, _ := tableGet(c.memberships, pair(role, member))
 		return yield(m)
 	})

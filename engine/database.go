@@ -79,15 +79,15 @@ func (p *pairs) add(a, b OID)    { tablePut(&p.table, pair(a, b), struct{}{}) }
 func (p *pairs) remove(a, b OID) { tableDelete(&p.table, pair(a, b)) }
 func (p *pairs) fork() pairs     { return pairs{tableFork(p.table)} }
 
-// The method "of" finds all pairs in the set that start with the given OID. It yields the second OID of each, in
-// ascending order.
-func (p *pairs) of(a OID, yield func(OID) bool) {
+// eachSecond finds all pairs in the set that start with the given OID. It yields the second OID of each, in ascending
+// order.
+func (p *pairs) eachSecond(a OID, yield func(OID) bool) {
 	tableFrom(p.table, pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
 }
 
-// The method "any" reports whether the set contains a pair that starts with the given OID.
-func (p *pairs) any(a OID) (found bool) {
-	p.of(a, func(OID) bool {
+// hasFirst reports whether the set contains a pair that starts with the given OID.
+func (p *pairs) hasFirst(a OID) (found bool) {
+	p.eachSecond(a, func(OID) bool {
 		found = true
 		return false
 	})
@@ -199,7 +199,7 @@ func (d *Database) Indexes(yield func(*Index) bool) {
 
 // OwnedSequences yields the sequences owned by the columns of a table, in OID order.
 func (d *Database) OwnedSequences(table OID, yield func(*Sequence) bool) {
-	d.owned.of(table, func(oid OID) bool {
+	d.owned.eachSecond(table, func(oid OID) bool {
 		s, _ := denseGet(d.sequences, oid)
 		return yield(s)
 	})
@@ -207,7 +207,7 @@ func (d *Database) OwnedSequences(table OID, yield func(*Sequence) bool) {
 
 // IndexesOf yields the indexes of a table in OID order.
 func (d *Database) IndexesOf(table OID, yield func(*Index) bool) {
-	d.indexed.of(table, func(oid OID) bool {
+	d.indexed.eachSecond(table, func(oid OID) bool {
 		i, _ := denseGet(d.indexes, oid)
 		return yield(i)
 	})
@@ -215,7 +215,7 @@ func (d *Database) IndexesOf(table OID, yield func(*Index) bool) {
 
 // DefaultUsers yields the tables that use a sequence in a column default or a check constraint.
 func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
-	d.defaults.of(sequence, func(oid OID) bool {
+	d.defaults.eachSecond(sequence, func(oid OID) bool {
 		t, _ := denseGet(d.tables, oid)
 		return yield(t)
 	})
@@ -224,7 +224,7 @@ func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
 // Referencing yields the tables that have a foreign key to the given table. A table with a foreign key to itself is
 // included.
 func (d *Database) Referencing(table OID, yield func(*Table) bool) {
-	d.references.of(table, func(oid OID) bool {
+	d.references.eachSecond(table, func(oid OID) bool {
 		t, _ := denseGet(d.tables, oid)
 		return yield(t)
 	})

@@ -18,7 +18,7 @@ func (d *Database) SchemaCount() int { return denseLen(d.schemas) }
 // constraint, a trigger, a column default, a view's rule, or a column type that can be dropped.
 func (d *Database) TablesNaming(oid OID) func(yield func(*Table) bool) {
 	return func(yield func(*Table) bool) {
-		d.named.of(oid, func(table OID) bool {
+		d.named.eachSecond(oid, func(table OID) bool {
 			t, ok := denseGet(d.tables, table)
 			return !ok || yield(t)
 		})
@@ -29,7 +29,7 @@ func (d *Database) TablesNaming(oid OID) func(yield func(*Table) bool) {
 // a base type that can be dropped, or a sequence in the default.
 func (d *Database) DomainsNaming(oid OID) func(yield func(*Type) bool) {
 	return func(yield func(*Type) bool) {
-		d.named.of(oid, func(domain OID) bool {
+		d.named.eachSecond(oid, func(domain OID) bool {
 			t, ok := denseGet(d.types, domain)
 			return !ok || yield(t)
 		})

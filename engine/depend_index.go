@@ -135,7 +135,7 @@ func (d *Database) HasConstraint(schema OID, name string) bool {
 // result is in OID order.
 func (d *Database) TablesUsing(types ...OID) (list []*Table) {
 	for _, typ := range types {
-		d.depends.users.of(typ, func(user OID) bool {
+		d.depends.users.eachSecond(typ, func(user OID) bool {
 			if i, ok := denseGet(d.indexes, user); ok {
 				user = i.Table
 			}
@@ -152,7 +152,7 @@ func (d *Database) TablesUsing(types ...OID) (list []*Table) {
 
 // DomainsUsing returns the domains that use a type or a sequence directly, in OID order.
 func (d *Database) DomainsUsing(oid OID) (list []*Type) {
-	d.depends.users.of(oid, func(user OID) bool {
+	d.depends.users.eachSecond(oid, func(user OID) bool {
 		if t, ok := denseGet(d.types, user); ok && t.Domain != nil {
 			list = append(list, t)
 		}
@@ -181,7 +181,7 @@ func (d *Database) ObjectsOf(role OID) (list []Object) {
 		return missing > 0
 	}
 
-	d.depends.users.of(role, func(user OID) bool {
+	d.depends.users.eachSecond(role, func(user OID) bool {
 		if t, ok := denseGet(d.tables, user); ok {
 			add(t)
 		} else if t, ok := denseGet(d.types, user); ok {

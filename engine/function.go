@@ -151,7 +151,7 @@ func (d *Database) FunctionsNamed(schema OID, name string) (list []*Function) {
 		return nil
 	}
 
-	d.named.of(functionNameKey(schema, name), func(oid OID) bool {
+	d.named.eachSecond(functionNameKey(schema, name), func(oid OID) bool {
 		if f, ok := denseGet(d.functions, oid); ok && f.Name == name && (schema == InvalidOID || f.Schema == schema) {
 			list = append(list, f)
 		}

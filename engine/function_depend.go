@@ -81,7 +81,7 @@ func (d *Database) FunctionsUsing(oid OID) (list []*Function) {
 		return nil
 	}
 
-	d.depends.users.of(oid, func(user OID) bool {
+	d.depends.users.eachSecond(oid, func(user OID) bool {
 		if f, ok := denseGet(d.functions, user); ok {
 			list = append(list, f)
 		}
@@ -138,7 +138,7 @@ func (d *Database) dependentsOfFunction(function OID) (list []dependent) {
 // rowTypeUsed reports whether any object depends on the row type of a table.
 func (d *Database) rowTypeUsed(table OID) bool {
 	typ := RowType(table)
-	return typ != InvalidOID && (len(d.FunctionsUsing(typ)) > 0 || d.viewed.any(typ))
+	return typ != InvalidOID && (len(d.FunctionsUsing(typ)) > 0 || d.viewed.hasFirst(typ))
 }
 
 // functionRefsExist reports whether the types in a function's signature and the objects in its defaults and its

@@ -94,7 +94,7 @@ func (t *Table) viewUses() []Use {
 
 // ViewsOn yields the views that depend on an object or on one of its columns.
 func (d *Database) ViewsOn(oid OID, yield func(*Table) bool) {
-	d.viewed.of(oid, func(view OID) bool {
+	d.viewed.eachSecond(oid, func(view OID) bool {
 		t, _ := denseGet(d.tables, view)
 		return yield(t)
 	})

@@ -225,7 +225,7 @@ func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error
 // its last version.
 func (v *draft) used(k Key, was Object) (used bool) {
 	if (k.Class == ClassRelation || k.Class == ClassType || k.Class == ClassFunction || k == extensionKey(k.OID)) &&
-		v.d.viewed.any(k.OID) {
+		v.d.viewed.hasFirst(k.OID) {
 		return true
 	}
 	if (k.Class == ClassSchema || inSchema(was) || k == extensionKey(k.OID)) && len(v.d.FunctionsUsing(k.OID)) > 0 {
@@ -234,7 +234,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 
 	switch k.Class {
 	case ClassFunction:
-		used = v.d.depends.users.any(k.OID)
+		used = v.d.depends.users.hasFirst(k.OID)
 
 	case ClassRole:
 		v.c.Mentions(k.OID, func(OID, int) bool {
@@ -256,8 +256,8 @@ func (v *draft) used(k Key, was Object) (used bool) {
 		used = v.d.typeUsed(k.OID)
 
 	case ClassRelation:
-		used = v.d.owned.any(k.OID) || v.d.defaults.any(k.OID) || v.d.indexed.any(k.OID) || v.d.references.any(k.OID)
-		used = used || v.d.rowTypeUsed(k.OID)
+		used = v.d.owned.hasFirst(k.OID) || v.d.defaults.hasFirst(k.OID) || v.d.indexed.hasFirst(k.OID)
+		used = used || v.d.references.hasFirst(k.OID) || v.d.rowTypeUsed(k.OID)
 		if i, ok := was.(*Index); ok {
 			if t, ok := denseGet(v.d.tables, i.Table); ok {
 				used = used || t.usesIndex(i.OID)
