@@ -1,6 +1,56 @@
 // Package engine implements the replicated state: sequences, the rest of the catalog, table rows, and the commands
 // that change them.
 //
+// # Files
+//
+// Start with sequence_object.go, command.go and store.go. The arithmetic of nextval is in package sequence.
+//
+// The state, and the commands that change it:
+//
+//	store.go, command.go   the Store, the commands in the Raft log, and Apply, which executes them
+//	write.go, draft.go     how a commit's writes build the next catalog
+//	check.go               the checks with which Apply rejects an unsafe commit
+//	merge.go               applying a large commit in the background
+//	snapshot*, part.go     writing and loading a snapshot
+//	format.go, marker.go   the stored formats, and the facts that are stored as hidden comments
+//	tx*, savepoint.go      a transaction's uncommitted changes; start with tx.go
+//	temp.go                a session's temporary objects
+//	lock_*                 the names and the modes of locks; the leader's allocator holds the locks
+//
+// Sequences:
+//
+//	sequence_object.go     a sequence's definition and position
+//	options.go             the options of CREATE SEQUENCE and ALTER SEQUENCE
+//	label_options.go       seqd's own options, which time_order.go and offline.go interpret
+//	private.go             the position of a sequence that a transaction has created or altered
+//	keys*                  counters per key and request IDs; start with keys_command.go
+//	suspension.go          suspended sequences; hold.go suspends all of them after a restore
+//	skip.go                advancing all sequences at once
+//	redefinition.go        DDL that changes which sequence a call uses, until it is archived
+//	range_limit.go         the limits on seqd.nextval_range
+//	id_offset.go           the offsets of a test server's --ids
+//	sequence_use.go        usage statistics
+//	audit*                 the records of which session received which values
+//	worker_id.go           leased worker IDs
+//
+// The rest of the catalog, and rows:
+//
+//	catalog.go, database*  the Catalog and its databases; initdb.go creates the first ones
+//	oid.go                 the identifiers and keys of objects
+//	relation.go            tables and indexes; table_marker.go records what a dump has omitted from them
+//	rows.go                the rows of tables
+//	role.go, access.go     roles and their privileges
+//	depend*, attached.go   dependencies, and what DROP removes
+//	expression.go          the references in stored expressions
+//	comment.go, extension.go, function*, row_type.go, trigger.go, type.go, view.go
+//	                       one kind of object each
+//
+// Containers and memory:
+//
+//	dense.go, ordered_map.go  copy-on-write maps, by OID and by any ordered key
+//	names.go                  the index of relations by name
+//	sizer.go, footprint.go    the memory of the state, and of a session's part in it
+//
 // # Invariants
 //
 // Determinism: every node applies the same commands in Raft log order and must reach the same state. The package
@@ -17,7 +67,8 @@
 // A Catalog holds all definitions at one point in time. It is immutable, so an unchanged pointer means that no
 // definition has changed. The objects in it are pointers to immutable records. Role, Membership and Setting are
 // shared by all databases. Schema, Sequence, Table, Index, Type and DefaultACL belong to one Database, whose own
-// record is a DatabaseInfo. A Comment or SecurityLabel can describe an object of either group.
+// record is a DatabaseInfo. A Comment or SecurityLabel can describe an object of either group. Both also store seqd's
+// own data, which users cannot see (see marker.go and SecurityLabel.Internal).
 //
 // Objects can be looked up by OID and by name, and iterated in OID order (for seq := range db.Sequences). The
 // sequences, tables and indexes of a schema share one namespace: Database.Relation looks up a name, and RelationsIn
