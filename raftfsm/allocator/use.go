@@ -106,7 +106,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	var all map[engine.SequenceID]sequence.State
 	for _, w := range commit.Writes {
 		put, ok := w.(*engine.PutSequence)
-		if ok && setsPosition(put) {
+		if ok && hasStartingPosition(put) {
 			if all == nil {
 				all = map[engine.SequenceID]sequence.State{}
 			}
@@ -117,8 +117,9 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	return all
 }
 
-// setsPosition reports whether a write gives an existing sequence a position that a statement has specified.
-func setsPosition(put *engine.PutSequence) bool {
+// hasStartingPosition reports whether a write to an existing sequence records the position from which its transaction
+// began to allocate.
+func hasStartingPosition(put *engine.PutSequence) bool {
 	return put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips()
 }
 
