@@ -18,8 +18,8 @@ const (
 	columnHadRows     = -4 // The table counts as having had rows. The text is constant.
 	columnNullColumn  = -5 // A generated column was loaded without values. The text is constant.
 
-	// These markers on a sequence record which of its parts a dump has supplied (suspension.go). Every node enforces
-	// them from SuspensionFormat on.
+	// These markers on a sequence decide whether it is suspended after a dump was loaded (suspension.go). Every node
+	// enforces them from SuspensionFormat on.
 
 	columnSuspension     = -6  // The sequence is suspended. The text is the Cause.
 	columnDumpedKeys     = -7  // A dump has announced keys that have not arrived yet. The text is a DumpedKeys.
