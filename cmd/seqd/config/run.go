@@ -14,7 +14,7 @@ import (
 // TestFlags are the server's flags for use in an application's tests.
 type TestFlags struct {
 	IDs               string `name:"ids" default:"ordinary" enum:"ordinary,distinct,large" placeholder:"MODE" help:"ordinary, distinct or large: where new sequences start (default: ${default}). With distinct, each one starts in a range of its own. With large, bigint sequences also start above 2^53. Only for an ephemeral server."`
-	PostgreSQLVersion int    `name:"postgresql-version" default:"15" placeholder:"N" help:"Major version of PostgreSQL to report (default: ${default}). Only the number changes."`
+	PostgreSQLVersion int    `name:"postgresql-version" default:"15" placeholder:"N" help:"Major version of PostgreSQL to report (default: ${default}). Almost nothing else changes."`
 }
 
 // MovesIDs reports whether --ids changes where sequences start.
