@@ -275,8 +275,8 @@ func (d *disk) LastIndex() (uint64, error) {
 func (d *disk) DeleteRange(first, last uint64) error {
 	return d.write(func(i *image) {
 		d.checkImage(i, func(w *watcher, i *image) { w.deletes(i, first, last) })
-		if i.first == 0 {
-			return // raft may delete from an empty log.
+		if i.first == 0 || last < i.first {
+			return // raft may delete from an empty log, or entries that another deletion has already removed.
 		}
 
 		for x := first; x <= last; x++ {

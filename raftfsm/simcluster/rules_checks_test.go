@@ -284,6 +284,11 @@ var snapshotCases = []ruleCase{
 		c.saveSnapshot(entryID{3, 2}, c.members)
 		c.store(command(2, 2))
 	}},
+	{"leaves a gap", func(a, b, c *puppet) {
+		c.enter(2)
+		c.saveSnapshot(entryID{3, 2}, c.members)
+		c.store(command(4, 2))
+	}},
 	{"did not have it", func(a, b, c *puppet) {
 		a.send(&raft.InstallSnapshotRequest{
 			Term:          2,
@@ -331,5 +336,27 @@ func TestRules(t *testing.T) {
 				t.Errorf("%s case %d: want %q, found %q", topic, i, x.want, found)
 			}
 		}
+	}
+}
+
+// TestLateCompaction lets the compaction after a node's own snapshot reach the disk after the node has replaced its log
+// with the leader's snapshot. Raft deletes from two goroutines, so a slow write can be overtaken like this.
+func TestLateCompaction(t *testing.T) {
+	found := violations(t, func(a, b, c *puppet) {
+		c.enter(2)
+		c.saveSnapshot(entryID{3, 2}, c.members)
+		c.erase(1, 1)
+		c.store(command(4, 2))
+		c.erase(1, 1)
+
+		g := c.watcher.rules
+		restarted := newDisk(c.rng, c.crash(), g)
+		if i := restarted.image; i.first != 4 || i.last != 4 {
+			t.Errorf("the log has the entries %d to %d, want only 4", i.first, i.last)
+		}
+	})
+
+	if len(found) > 0 {
+		t.Errorf("got the violations %q, want none", found)
 	}
 }

@@ -92,14 +92,18 @@ func (w *watcher) sets(i *image, key string, value []byte) {
 	}
 }
 
-// stores checks an append. Rules: it continues the log or the snapshot, and the terms neither decrease nor exceed the
-// node's own. Every entry is in the log of the current term's leader.
+// stores checks an append. Rules: it continues the log, or the snapshot if the log is empty, and the terms neither
+// decrease nor exceed the node's own. Every entry is in the log of the current term's leader.
 func (w *watcher) stores(i *image, entries []*raft.Log) {
 	name, term, prev := i.identity.Node, i.number(keyTerm), i.lastEntry()
 	w.acts(i)
 	if entries[0].Index != prev.index+1 {
 		w.fail("%s stores entry %d, but its log ends at %d and its snapshot at %d",
 			name, entries[0].Index, i.last, i.base().index)
+		return
+	}
+	if i.last != 0 && entries[0].Index != i.last+1 {
+		w.fail("%s stores entry %d, which leaves a gap after entry %d of its log", name, entries[0].Index, i.last)
 		return
 	}
 
