@@ -92,7 +92,7 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	}
 }
 
-// setTo returns the positions that a committing transaction set explicitly, for example with ALTER SEQUENCE
+// setTo returns the positions from which a committing transaction began to allocate, as after ALTER SEQUENCE
 // RESTART. The statistics use them to count the values that the transaction skipped.
 //
 // A sequence's final position would give the wrong count, because the transaction may have called nextval after the
