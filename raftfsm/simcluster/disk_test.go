@@ -275,7 +275,7 @@ func (d *disk) LastIndex() (uint64, error) {
 func (d *disk) DeleteRange(first, last uint64) error {
 	return d.write(func(i *image) {
 		d.checkImage(i, func(w *watcher, i *image) { w.deletes(i, first, last) })
-		if i.first == 0 || last < i.first {
+		if i.first == 0 || last < i.first || first > i.last {
 			return // raft may delete from an empty log, or entries that another deletion has already removed.
 		}
 

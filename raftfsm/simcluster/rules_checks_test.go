@@ -63,6 +63,12 @@ func (p *puppet) put(key string, n uint64) {
 func (p *puppet) store(list ...*raft.Log)  { _ = p.StoreLogs(list) }
 func (p *puppet) erase(first, last uint64) { _ = p.DeleteRange(first, last) }
 
+// restart lets the rules check the start of a new process on the same disk, whose content it returns.
+func (p *puppet) restart() *image {
+	g := p.watcher.rules
+	return newDisk(p.rng, p.crash(), g).image
+}
+
 func (p *puppet) saveSnapshot(end entryID, members raft.Configuration) {
 	sink, _ := p.Snapshots().Create(1, end.index, end.term, members, 1, nil)
 	_ = sink.Close()
@@ -288,6 +294,7 @@ var snapshotCases = []ruleCase{
 		c.enter(2)
 		c.saveSnapshot(entryID{3, 2}, c.members)
 		c.store(command(4, 2))
+		c.restart()
 	}},
 	{"did not have it", func(a, b, c *puppet) {
 		a.send(&raft.InstallSnapshotRequest{
@@ -349,9 +356,7 @@ func TestLateCompaction(t *testing.T) {
 		c.store(command(4, 2))
 		c.erase(1, 1)
 
-		g := c.watcher.rules
-		restarted := newDisk(c.rng, c.crash(), g)
-		if i := restarted.image; i.first != 4 || i.last != 4 {
+		if i := c.restart(); i.first != 4 || i.last != 4 {
 			t.Errorf("the log has the entries %d to %d, want only 4", i.first, i.last)
 		}
 	})

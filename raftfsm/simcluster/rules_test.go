@@ -277,6 +277,11 @@ func (g *rules) adopt(i *image) {
 	g.adoptSnapshot(i)
 	for index := i.first; index != 0 && index <= i.last; index++ {
 		entry := i.logs[index]
+		if entry == nil {
+			g.fail("%s starts without entry %d, although its log has %d to %d", i.identity.Node, index, i.first, i.last)
+			return
+		}
+
 		if r := g.record(idOf(entry)); r.entry == nil || r.prev == nil {
 			members := r.members
 			g.link(prev, entry)
