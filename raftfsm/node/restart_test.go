@@ -11,8 +11,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A member that missed more entries than the leader retains catches up from a snapshot. raft keeps its last
-// TrailingLogs old entries, so its log has a gap after them.
+// A member that missed more entries than the leader retains catches up from a snapshot, and must be able to
+// restart. Without package raftlog, raft would keep its last TrailingLogs old entries, and leave a gap after them.
 func TestRestartAfterSnapshot(t *testing.T) {
 	inVirtualTime(t, Config{
 		TrailingLogs:      10,

@@ -21,7 +21,7 @@ import (
 //   - A new member, or one that was down for a long time, receives a snapshot from the leader. The snapshot may
 //     predate the node's membership.
 //   - The node's old entries remain in its log below that snapshot, even if they were never committed. New entries
-//     follow the snapshot, so the log has a gap.
+//     follow the snapshot, so the log has a gap. Package raftlog prevents this, but an older release may have left one.
 //   - A crash can leave a snapshot partially written or partially deleted.
 type contents struct {
 	snapshot *raft.SnapshotMeta // The newest intact snapshot; nil if there is none.
