@@ -134,13 +134,6 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	return nil
 }
 
-// hasVoter reports whether the cluster has a voter with the given ID.
-func (n *Node) hasVoter(id string) bool {
-	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
-		return string(s.ID) == id && s.Suffrage == raft.Voter
-	})
-}
-
 // Snapshot takes a Raft snapshot on this node.
 func (a admin) Snapshot(context.Context) error {
 	if !a.n.life.reached(stageStarted) {

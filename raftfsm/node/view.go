@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -28,15 +29,15 @@ func (n *Node) otherVoters() (list []raft.Server) {
 // quorum returns the size of a quorum. This node must be a voter.
 func (n *Node) quorum() int { return peer.Quorum(len(n.otherVoters()) + 1) }
 
-// IsVoter reports whether this node is a voter, and can therefore become the leader.
-func (n *Node) IsVoter() bool {
-	for _, x := range n.servers() {
-		if string(x.ID) == n.identity.Node {
-			return x.Suffrage == raft.Voter && n.startup.isAdmitted()
-		}
-	}
-	return false
+// hasVoter reports whether the cluster has a voter with the given ID.
+func (n *Node) hasVoter(id string) bool {
+	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
+		return string(s.ID) == id && s.Suffrage == raft.Voter
+	})
 }
+
+// IsVoter reports whether this node is a voter, and can therefore become the leader.
+func (n *Node) IsVoter() bool { return n.hasVoter(n.identity.Node) && n.startup.isAdmitted() }
 
 // onlyVoter reports whether this node is the cluster's only voter.
 func (n *Node) onlyVoter() bool {
