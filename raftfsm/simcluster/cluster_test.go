@@ -302,9 +302,13 @@ func (c *cluster) heal() {
 		if l := a.running(); l != nil {
 			l.disk.heal()
 			l.thaw()
-		} else {
-			a.start()
 		}
+	}
+
+	// A write may have failed at this very instant. Virtual time advances only once its process has exited.
+	time.Sleep(time.Nanosecond)
+	for _, a := range c.members {
+		a.start()
 	}
 
 	c.net.mu.Lock()
