@@ -22,6 +22,8 @@ const (
 	// clearLead is the factor by which a result must beat all others to be shown as the winner, even at the unfavorable
 	// end of the confidence interval. The interval does not cover differences between runs.
 	clearLead = 1.05
+	// wideRange is the factor between the highest and the lowest round from which a figure is shown with its range.
+	wideRange = 3
 )
 
 // publishedRow is a row of the manual's table.
@@ -30,7 +32,7 @@ type publishedRow struct {
 	part, bench string
 	units       []string // The units of the figures in each cell.
 	server      string   // The name of seqd in the benchmark.
-	headline    bool     // README.md shows the row too.
+	headline    bool     // README.md shows the row too, unless one of its figures has a range.
 }
 
 var (
@@ -114,13 +116,16 @@ func cellsOf(m samples, servers, units []string) (cells []string) {
 	for _, server := range servers {
 		var figures []string
 		for _, unit := range units {
-			switch figure := humanize.Commaf(round(m.of(server, unit))); {
-			case !m.has(server, unit):
-			case leads(m, server, servers, unit):
-				figures = append(figures, "**"+figure+"**")
-			default:
-				figures = append(figures, figure)
+			if !m.has(server, unit) {
+				continue
 			}
+
+			figure := printed(m.of(server, unit))
+			if leads(m, server, servers, unit) {
+				figure = "**" + figure + "**"
+			}
+
+			figures = append(figures, figure+rangeOf(m[server][unit].rounds))
 		}
 
 		cells = append(cells, cmp.Or(strings.Join(figures, " / "), "–"))
@@ -133,6 +138,20 @@ func cellsOf(m samples, servers, units []string) (cells []string) {
 	}
 
 	return cells
+}
+
+// printed formats a figure for the manual.
+func printed(v float64) string { return humanize.Commaf(round(v)) }
+
+// rangeOf returns the lowest and the highest round in parentheses if the rounds vary several-fold, and otherwise "".
+func rangeOf(rounds []float64) string {
+	lowest := slices.Min(rounds)
+	highest := slices.Max(rounds)
+	if highest == 0 || highest < wideRange*lowest {
+		return ""
+	}
+
+	return " (" + printed(lowest) + " to " + printed(highest) + ")"
 }
 
 // leads reports whether a server has rivals in a row, and a clear lead over each. Its overall figure must be better
@@ -164,8 +183,12 @@ func excerpt(table string) string {
 	machine, _, _ := strings.Cut(table, "\n")
 	text := machine + "\n\n" + publishedHead
 	for line := range strings.Lines(table) {
-		if slices.ContainsFunc(published,
-			func(r publishedRow) bool { return r.headline && strings.HasPrefix(line, "| "+r.label+" |") }) {
+		isSteadyHeadline := func(r publishedRow) bool {
+			figures, found := strings.CutPrefix(line, "| "+r.label+" |")
+			return found && r.headline && !strings.Contains(figures, "(")
+		}
+
+		if slices.ContainsFunc(published, isSteadyHeadline) {
 			text += line
 		}
 	}

@@ -47,6 +47,8 @@ func TestOnlyClearWinnersAreBold(t *testing.T) {
 		{"one measurement", bytesUnit, [3][]float64{{3}, {1000}, nil}, "3† 1,000 –"},
 		{"zero is a result", slowUnit, [3][]float64{steady(0), steady(3), nil}, "0† 3 –"},
 		{"no rival", p99Unit, [3][]float64{steady(3), nil, nil}, "3 – –"},
+		{"rounds vary several-fold", p99Unit, [3][]float64{{400, 400, 400, 400, 400, 1200}, steady(9000), nil},
+			"**400** (400 to 1,200) 9,000 –"},
 	} {
 		m := samples{}
 		servers := []string{seqdDisk, postgres, redis}
@@ -59,6 +61,16 @@ func TestOnlyClearWinnersAreBold(t *testing.T) {
 		if got := strings.Join(cellsOf(m, servers, []string{c.unit}), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+func TestReadmeHasOnlySteadyRows(t *testing.T) {
+	const steady = "| values/s, pipelined | 7 | – | – | – |\n"
+	const unsteady = "| p99 µs, one client | 7 | 9 (3 to 10) | – | – |\n"
+
+	got := excerpt("2 CPUs (amd64)\n\n" + publishedHead + steady + unsteady)
+	if want := "2 CPUs (amd64)\n\n" + publishedHead + steady; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -34,6 +34,10 @@ const (
 	longSlice = 250 * time.Millisecond
 )
 
+// tailSpans is how many times longer than usual a round takes if it measures a p99. A light load makes a few hundred
+// calls in a usual round, so a single slow moment of the machine would decide the result.
+const tailSpans = 5
+
 // client runs a workload on one server. It keeps its connections between runs.
 type client interface {
 	// Run generates load for about the duration d, waits for the last replies, and adds the results to t.
@@ -156,6 +160,11 @@ func (s *suite) alternate(bench string, servers []*server, open opener) (samples
 
 // alternateEvery is like alternate, with slices of the given mean length.
 func (s *suite) alternateEvery(mean time.Duration, bench string, servers []*server, open opener) (samples, error) {
+	return s.alternateFor(s.span, mean, bench, servers, open)
+}
+
+// alternateFor is like alternateEvery, with rounds in which each server runs for about span.
+func (s *suite) alternateFor(span, mean time.Duration, bench string, servers []*server, open opener) (samples, error) {
 	var clients []client
 	for _, v := range servers {
 		c, err := open(v)
@@ -167,7 +176,7 @@ func (s *suite) alternateEvery(mean time.Duration, bench string, servers []*serv
 	}
 
 	random := rand.New(rand.NewPCG(rand.Uint64(), 0))
-	return s.inRounds(bench, servers, s.span, s.span, func(d time.Duration, used []usage) error {
+	return s.inRounds(bench, servers, s.span, span, func(d time.Duration, used []usage) error {
 		for _, turn := range schedule(random, len(servers), d, mean) {
 			v := servers[turn.server]
 			u := &used[turn.server]
@@ -204,7 +213,7 @@ func (p paced) Run(d time.Duration, t *load.Tally) error {
 // alternateAtRate compares the latency of servers at a fixed rate. They take turns, because together they could
 // saturate a small machine. It adds a note if one server alone comes close to that.
 func (s *suite) alternateAtRate(bench string, servers []*server, perSecond float64, w workload) (samples, error) {
-	m, err := s.alternateEvery(pacedSlice, bench, servers, func(v *server) (client, error) {
+	m, err := s.alternateFor(tailSpans*s.span, pacedSlice, bench, servers, func(v *server) (client, error) {
 		p, err := load.Open(w(v), pacedClients)
 		return paced{p, perSecond}, err
 	})
@@ -220,7 +229,8 @@ func (s *suite) alternateAtRate(bench string, servers []*server, perSecond float
 }
 
 // sideBySide compares the latency of servers in steady, light use. They run at the same time instead of taking turns,
-// because seqd sizes its reservations by the rate that it sees. Each round takes four times as long as usual.
+// because seqd sizes its reservations by the rate that it sees. There are so few calls that the rounds are four times
+// as long as those of alternateAtRate.
 func (s *suite) sideBySide(bench string, servers []*server, perSecond float64, w workload) (samples, error) {
 	const warmUp = 5 * time.Second // seqd needs a few seconds to recognize steady use.
 	var pools []*load.Pool
@@ -233,7 +243,7 @@ func (s *suite) sideBySide(bench string, servers []*server, perSecond float64, w
 		pools = append(pools, p)
 	}
 
-	return s.inRounds(bench, servers, warmUp, 4*s.span, func(d time.Duration, used []usage) error {
+	return s.inRounds(bench, servers, warmUp, 4*tailSpans*s.span, func(d time.Duration, used []usage) error {
 		tallies := make([]*load.Tally, len(servers))
 		run := func() error { return load.RunAtRate(pools, perSecond, d, tallies) }
 		for i, v := range servers {
