@@ -107,7 +107,8 @@ func (s *Session) learnFast(p *portal, text string) {
 
 	var t template.Template
 	var keyed *query.KeyedCall
-	isPlainNextval := p.single.session != nil || p.series != nil
+	isFixedSeries := p.series != nil && p.series.name == "" // A name is resolved for each block, which can wait.
+	isPlainNextval := p.single.session != nil || isFixedSeries
 	if isPlainNextval || control != noControl {
 		t = template.Exact(message)
 	} else {

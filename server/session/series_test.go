@@ -236,6 +236,29 @@ func TestSeries(t *testing.T) {
 	checkSeries(t, logIn(t, server.Pipe()), server.probe)
 }
 
+// A repeated statement must follow its name like a new one. In PostgreSQL, the DROP would wait for the statement.
+func TestRepeatedSeriesFollowsItsName(t *testing.T) {
+	const count = 20_000 // The rows exceed the output buffer, so the statement waits for its client.
+	server := startServer(t)
+	c := logIn(t, server.Pipe())
+	c.exec("CREATE SEQUENCE s")
+
+	fetch := textSeries[0].fetchAll(count)
+	for range warmUp {
+		c.must(fetch)
+	}
+
+	server.probe.requests.Store(0)
+	c.start(fetch)
+	eventually(t, "the statement has begun", func() bool { return server.probe.requests.Load() > 0 })
+	logIn(t, server.Pipe()).exec("DROP SEQUENCE s; CREATE SEQUENCE s INCREMENT -1")
+
+	got := c.finish()
+	if got.code != "" || len(got.fields) != count || !strings.HasPrefix(got.fields[count-1], "-") {
+		t.Fatalf("got %d rows %s %s, want %d that end with the new sequence", len(got.fields), got.code, got.message, count)
+	}
+}
+
 // TestSeriesOnPostgres checks the expectations of TestSeries.
 func TestSeriesOnPostgres(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsPostgres)
