@@ -33,3 +33,13 @@ func TestFileUtilities(t *testing.T) {
 		})
 	}
 }
+
+func TestInstalledFileUtilitiesWin(t *testing.T) {
+	t.Chdir(t.TempDir())
+
+	var out strings.Builder
+	script := "mkdir a b && mv -f a b && test -d b/a"
+	if status := Run(t.Context(), []string{"-c", script}, nil, &out, &out); status != 0 {
+		t.Errorf("exit status %d: %s", status, &out)
+	}
+}

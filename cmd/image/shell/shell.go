@@ -106,11 +106,23 @@ var builtIn = map[string]func(ctx context.Context, args []string) error{
 	"sleep": sleep,
 }
 
+// isOverridden reports whether a derived image has its own mkdir or mv. Its scripts may need more than the single form
+// of each that is built in.
+func isOverridden(ctx context.Context, name string) bool {
+	if name != "mkdir" && name != "mv" {
+		return false
+	}
+
+	h := interp.HandlerCtx(ctx)
+	_, err := interp.LookPathDir(h.Dir, h.Env, name)
+	return err == nil
+}
+
 // utilities runs the built-in utilities, and any other command as a program.
 func utilities(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 	return func(ctx context.Context, args []string) error {
 		utility := builtIn[args[0]]
-		if utility == nil {
+		if utility == nil || isOverridden(ctx, args[0]) {
 			return interp.DefaultExecHandler(stopTimeout)(ctx, args)
 		}
 		if err := utility(ctx, args[1:]); err != nil {
