@@ -21,12 +21,20 @@ import (
 // TestScheduledBackups runs the script of the manual and that of the CronJob. Neither may lose the last good backup of
 // a cluster, whether the server is down, the check fails, or the cluster has come back empty.
 func TestScheduledBackups(t *testing.T) {
-	t.Run("manual", func(t *testing.T) {
-		script := manual.Code(t, "docs/backup-and-recovery.md", "Scheduling backups")[0]
+	script := manual.Code(t, "docs/backup-and-recovery.md", "Scheduling backups")[0]
+	runManual := func(prelude, dir, node string) (string, bool) {
+		local := strings.NewReplacer("/var/backups", dir, "seqd backup", "seqd backup --node "+node).Replace(script)
+		out, err := exec.Command("sh", "-c", prelude+local).CombinedOutput()
+		return string(out), err == nil
+	}
+
+	t.Run("manual", func(t *testing.T) { checkSchedule(t, runManual) })
+
+	t.Run("manual with a symbolic link", func(t *testing.T) {
 		checkSchedule(t, func(prelude, dir, node string) (string, bool) {
-			local := strings.NewReplacer("/var/backups", dir, "seqd backup", "seqd backup --node "+node).Replace(script)
-			out, err := exec.Command("sh", "-c", prelude+local).CombinedOutput()
-			return string(out), err == nil
+			links := t.TempDir()
+			must.OK(t, os.Symlink(filepath.Join(dir, "real"), filepath.Join(links, "seqd")))
+			return runManual(prelude, links, node)
 		})
 	})
 
@@ -34,6 +42,7 @@ func TestScheduledBackups(t *testing.T) {
 		_, _, pod := shippedPods(t)
 		container := pod.Spec.Containers[0]
 		down := ports.AddrForTest(t)
+		t.Setenv("PATH", t.TempDir()) // The shell would prefer this machine's mv to its own.
 
 		checkSchedule(t, func(prelude, dir, node string) (string, bool) {
 			nodes := strings.NewReplacer("seqd-0.seqd-nodes:5533", down, "seqd-1.seqd-nodes:5533", node,
