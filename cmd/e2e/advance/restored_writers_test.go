@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
@@ -41,6 +42,33 @@ func TestOpenUpdateOfARestoredRequest(t *testing.T) {
 
 	writer.Exec("COMMIT")
 	if got := shop.ids.Rows("SELECT nextvals('s', '{x,x}', '{b,new}')").First(); got != "{2,5}" {
+		t.Errorf("the documents receive %s", got)
+	}
+}
+
+// A recovered node can hold a request, here "w", whose number the old cluster gave to another document. The state does
+// not show that, so the test follows the warning.
+func TestOpenUpdateAfterARecovery(t *testing.T) {
+	t.Parallel()
+
+	shop := newShop(t, withKeys+"CREATE SEQUENCE s WITH (retain = 'forever')")
+	shop.ids.Exec("SELECT nextvals('s', '{x,x}', '{a,w}')")
+	must.OK(t, shop.server.Stop())
+	shop.run("seqd cluster recover --data-dir old --hold --yes")
+	shop.start("old")
+
+	shop.eu.Exec(storeTable + "INSERT INTO t VALUES (1, 'x', 'a'), (NULL, 'x', 'w'), (NULL, 'x', 'b'), (3, 'x', 'c')")
+	writer := sqltest.Connect(t, shop.eu.DSN())
+	writer.Exec("BEGIN; UPDATE t SET id = 2 WHERE r = 'b'")
+
+	file := advanceFile(shop.ids, shop.eu, shop.eu, entryIn("gapless", "SELECT k, r, id FROM t"))
+	wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "run the command again when it has ended")
+
+	writer.Exec("COMMIT")
+	shop.ids.Exec(regexp.MustCompile(`DELETE FROM .*?;`).FindString(tooltest.Seqd(t, 2, "advance", file, "--resume")))
+	tooltest.Seqd(t, 0, "advance", file, "--resume")
+
+	if got := shop.ids.Rows("SELECT nextvals('s', '{x,x}', '{b,w}')").First(); got != "{2,4}" {
 		t.Errorf("the documents receive %s", got)
 	}
 }

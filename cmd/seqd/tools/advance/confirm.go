@@ -14,8 +14,9 @@ import (
 // checkFilled follows the comparison that has found the gaps. The writer was open before that read, or is nil.
 //
 // A request does not record who has made it. But every load ends the staleness of the keys, so stale keys show that the
-// comparison has seen only restored requests. Those count as allocations of the old cluster, although a backup can
-// itself hold the assignments of an earlier restore.
+// comparison has seen only restored requests. Those count as allocations of the old cluster. A backup can itself hold
+// the assignments of an earlier restore, and a recovered node a request that was never committed. The warning of
+// awaitWriters covers those cases: it asks for another run, which finds the contradiction.
 func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err error) {
 	if j.Assigned == 0 {
 		if j.onlyRestored, err = j.sequence.hasStaleKeys(ctx); err != nil {
