@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -248,9 +249,10 @@ func TestRepeatedSeriesFollowsItsName(t *testing.T) {
 		c.must(fetch)
 	}
 
-	server.probe.requests.Store(0)
 	c.start(fetch)
-	eventually(t, "the statement has begun", func() bool { return server.probe.requests.Load() > 0 })
+	_, err := c.frontend.Receive() // The server is now blocked in its first write.
+	must.OK(t, err)
+
 	logIn(t, server.Pipe()).exec("DROP SEQUENCE s; CREATE SEQUENCE s INCREMENT -1")
 
 	got := c.finish()
