@@ -62,7 +62,9 @@ func TestOpenUpdateAfterARecovery(t *testing.T) {
 	writer.Exec("BEGIN; UPDATE t SET id = 2 WHERE r = 'b'")
 
 	file := advanceFile(shop.ids, shop.eu, shop.eu, entryIn("gapless", "SELECT k, r, id FROM t"))
-	wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "run the command again when it has ended")
+	out := tooltest.Seqd(t, 0, "advance", file, "--resume")
+	wantWarning(t, out, "run the command again when it has ended")
+	tooltest.WantLine(t, out, "The hold has ended")
 
 	writer.Exec("COMMIT")
 	shop.ids.Exec(regexp.MustCompile(`DELETE FROM .*?;`).FindString(tooltest.Seqd(t, 2, "advance", file, "--resume")))

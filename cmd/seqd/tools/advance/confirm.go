@@ -16,7 +16,8 @@ import (
 // A request does not record who has made it. But every load ends the staleness of the keys, so stale keys show that the
 // comparison has seen only restored requests. Those count as allocations of the old cluster. A backup can itself hold
 // the assignments of an earlier restore, and a recovered node a request that was never committed. The warning of
-// awaitWriters covers those cases: it asks for another run, which finds the contradiction.
+// awaitWriters then asks for another run, which finds the contradiction. If the operator ignores it, only the unique
+// index prevents a duplicate.
 func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err error) {
 	if j.Assigned == 0 {
 		if j.onlyRestored, err = j.sequence.hasStaleKeys(ctx); err != nil {
