@@ -107,7 +107,8 @@ var builtIn = map[string]func(ctx context.Context, args []string) error{
 }
 
 // isOverridden reports whether a derived image has its own mkdir or mv. Its scripts may need more than the single form
-// of each that is built in. Such programs do not sync a rename, or make a directory private.
+// of each that is built in. Unlike the built-in commands, the image's own mv does not sync a rename and may copy
+// instead, and its mkdir does not make a directory private.
 func isOverridden(ctx context.Context, name string) bool {
 	if name != "mkdir" && name != "mv" {
 		return false
