@@ -61,7 +61,7 @@ var forms = []form{
 	{name: "fast", path: fastSingle, sql: nextval, traits: variant | noReplay},
 	{name: "slow series", path: slowSeries, sql: series, each: 3, traits: variant | namedPortal},
 	{name: "series with parameters", path: fastSeries, sql: boundSeries, args: "s 3", each: 3, traits: variant},
-	{name: "series by name", path: fastSeries, sql: "SELECT nextval($1::text) FROM generate_series(1, $2::int2)",
+	{name: "series by name", path: slowSeries, sql: "SELECT nextval($1::text) FROM generate_series(1, $2::int2)",
 		args: "s 3", each: 3, traits: variant | textName},
 	{name: "function", path: inFunction, sql: "SELECT next_id()", traits: variant},
 	{name: "trigger", path: inFunction, sql: insert, create: tableWithTrigger, traits: variant | inserts},
