@@ -116,6 +116,10 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn, addr string
 		return nil
 	}
 
-	return refusef("the node runs as user %s, but this process runs as user %s; %s",
-		u, loopback.Self(), certificateAdvice)
+	advice := certificateAdvice
+	if t.config.OnOtherUser != nil {
+		advice = "run the command with sudo or as the node's user; otherwise, " + advice
+	}
+
+	return refusef("the node runs as user %s, but this process runs as user %s; %s", u, loopback.Self(), advice)
 }
