@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -174,6 +175,7 @@ func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *nod
 	if exact {
 		w.checkRestoredCluster()
 	}
+	w.acceptKeyOffset()
 
 	flags := append([]string{"--resume"}, flagsIf(exact, "--margin", "0")...)
 	if w.oneIn(3) {
@@ -194,6 +196,27 @@ func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *nod
 	w.expectHold("off")
 	w.verify(w.databases...)
 	w.sometimesCrash()
+}
+
+// acceptKeyOffset tells seqd where the lost gapless keys began. After an earlier step has skipped values, a new key
+// starts at the key offset, and seqd advance rightly refuses to load it with a gap that the operator has not accepted.
+func (w *world) acceptKeyOffset() {
+	for _, about := range w.subjects() {
+		if !w.isGapless(about) {
+			continue
+		}
+
+		l := about.lineage()
+		lowest := l.lowest()
+		for _, key := range slices.Sorted(maps.Keys(lowest)) {
+			first := id{key, lowest[key]}
+			isLost := int(l.received[first]) == w.number
+			if isLost && first.value > 1 {
+				w.exec(about, fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%d', %d)",
+					about.kind.sequence(), key, first.value-1))
+			}
+		}
+	}
 }
 
 // hasNotFailed also accepts "unchecked" and "ahead", which remain when another sequence fails.

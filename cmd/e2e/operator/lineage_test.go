@@ -77,6 +77,17 @@ func (l *lineage) highest() map[int32]int64 {
 	return highest
 }
 
+// lowest returns the lowest value of each key.
+func (l *lineage) lowest() map[int32]int64 {
+	lowest := map[int32]int64{}
+	for i := range l.received {
+		if value, ok := lowest[i.key]; !ok || i.value < value {
+			lowest[i.key] = i.value
+		}
+	}
+	return lowest
+}
+
 func TestLineage(t *testing.T) {
 	source := &lineage{received: map[id]int32{}}
 	expect := func(what string, l *lineage, ids []id, want ...id) {
