@@ -140,3 +140,36 @@ func TestRepairAfterARevert(t *testing.T) {
 		t.Errorf("the numbers of the waiting documents add up to %d", sum)
 	}
 }
+
+// TestAdvanceWithAKeyOffset follows both hints of the refusal to load a gapless key into a sequence with a key offset.
+func TestAdvanceWithAKeyOffset(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		rows, hint, remedy string
+		next               int64
+	}{
+		"key began at START": {"(1, 'x', 'p'), (2, 'x', 'q')",
+			"call seqd.remove_key_offset", "SELECT seqd.remove_key_offset('s')", 3},
+		"key began at the offset": {"(49, 'x', 'p'), (50, 'x', 'q')",
+			"insert it into sequence_keys", "INSERT INTO sequence_keys VALUES ('s', 'x', 48)", 51},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			ids := tooltest.InSeqd(t, gapless+"SELECT seqd.resume_keys('s', skip => 48)")
+			file := advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), gaplessEntry)
+			tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--gaps", "fill"), "key offset", c.hint)
+
+			ids.Conn.Exec(c.remedy)
+			tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
+
+			if got := ids.Number("SELECT nextval('s', 'x', 'q')"); got != c.next-1 {
+				t.Errorf("the retry of the last document returned %d, want %d", got, c.next-1)
+			}
+			if got := ids.Number("SELECT nextval('s', 'x', 'new')"); got != c.next {
+				t.Errorf("a new document received %d, want %d", got, c.next)
+			}
+		})
+	}
+}
