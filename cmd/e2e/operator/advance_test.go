@@ -202,11 +202,11 @@ func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *nod
 // starts at the key offset, and seqd advance rightly refuses to load it with a gap that the operator has not accepted.
 func (w *world) acceptKeyOffset() {
 	for _, about := range w.subjects() {
-		if !w.isGapless(about) {
+		l := about.lineage()
+		if !w.isGapless(about) || !l.hasKeyOffset {
 			continue
 		}
 
-		l := about.lineage()
 		lowest := l.lowest()
 		for _, key := range slices.Sorted(maps.Keys(lowest)) {
 			first := id{key, lowest[key]}

@@ -37,6 +37,8 @@ type lineage struct {
 	// sampled is true if the application has taken a large batch since a shuffled sequence was created, copied or
 	// changed. Such batches take most of a step's time, and only they show that a secret has changed.
 	sampled bool
+	// hasKeyOffset is true once the operator has skipped values of all keys.
+	hasKeyOffset bool
 	// lastRange is the number of the last range to which the sequence was moved, or 0.
 	lastRange int
 

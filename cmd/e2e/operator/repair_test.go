@@ -43,6 +43,7 @@ func (w *world) resume(about subject, bySkip bool) {
 	case len(highest) == 0:
 	case bySkip: // A key has not used more values than its highest one.
 		skip = fmt.Sprint(", skip => ", slices.Max(slices.Collect(maps.Values(highest))))
+		l.hasKeyOffset = true
 	default:
 		var rows []string
 		for _, key := range slices.Sorted(maps.Keys(highest)) {
