@@ -118,7 +118,7 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn, addr string
 
 	advice := certificateAdvice
 	if t.config.OnOtherUser != nil {
-		advice = "check that this is the right node, and run the command with sudo or as its user; otherwise, " + advice
+		advice = "if this is the right node, run the command with sudo or as the node's user, because " + advice
 	}
 
 	return refusef("the node runs as user %s, but this process runs as user %s; %s", u, loopback.Self(), advice)
