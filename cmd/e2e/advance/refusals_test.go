@@ -152,7 +152,7 @@ func TestAdvanceWithAKeyOffset(t *testing.T) {
 		"key began at START": {"(1, 'x', 'p'), (2, 'x', 'q')",
 			"call seqd.remove_key_offset", "SELECT seqd.remove_key_offset('s')", 3},
 		"key began at the offset": {"(49, 'x', 'p'), (50, 'x', 'q')",
-			"insert it into sequence_keys", "INSERT INTO sequence_keys VALUES ('s', 'x', 48)", 51},
+			"sequence_keys with the number 48;", "INSERT INTO sequence_keys VALUES ('s', 'x', 48)", 51},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

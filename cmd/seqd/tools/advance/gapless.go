@@ -133,8 +133,8 @@ func (c *comparison) checkDocument(r, previous record, known bool) error {
 
 	switch {
 	case !c.exists && c.offset > 0:
-		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients, call seqd.remove_key_offset, and run this command again. " +
-			"If the key began at the offset, instead insert it into sequence_keys with the number before its first document")
+		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients. If the key began at the offset, insert it into "+
+			"sequence_keys with the number %d; otherwise, call seqd.remove_key_offset. Then run this command again", c.initial.LastValue)
 
 	case !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
 		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE",
