@@ -170,10 +170,12 @@ func trialNodeArgs(c *config.Trial, i int, name, dataDir string) []string {
 		"--bootstrap-expect", fmt.Sprint(trialNodes),
 		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
 
-		// A temporary cluster must not take over an archive.
+		// A temporary cluster is always new, and must not take over an archive.
+		"--existing-cluster=false",
 		"--archive=",
 		"--archive-margin=",
 		"--archive-restore=",
+		"--archive-complete=",
 	}
 }
 

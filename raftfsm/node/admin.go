@@ -157,6 +157,8 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 			Release:   n.config.Release,
 			Health:    &health,
 			Archive:   n.startup.archive.Load(),
+
+			ExistingCluster: n.config.ExistingCluster,
 		}, nil
 	}
 

@@ -177,6 +177,19 @@ func (n *Node) awaitArchive(term uint64, objection error) {
 	}
 }
 
+// warnOfRestoreSettings warns if a node that has a cluster still has the settings for restoring an archive. The archiver
+// has its own warning for a setting that names this cluster.
+func (n *Node) warnOfRestoreSettings() {
+	o := n.config.Archive
+	if (o.Restore == "" && o.Complete == "") || o.Restore == n.identity.Cluster {
+		return
+	}
+
+	n.config.Logger.Warn("--archive-restore or --archive-complete is left from a finished restore",
+		"effect", "empty nodes could later restore an outdated archive without a hold",
+		"remedy", "remove both settings from every node, which needs no restart")
+}
+
 // reportWaiting tells the caller of Open why it has not returned.
 func (n *Node) reportWaiting(err error) {
 	if !n.life.reached(stageReady) && n.config.Waiting != nil {

@@ -26,9 +26,16 @@ type founding struct {
 	cluster  string           // ID of the new cluster.
 	founder  *archive.Founder // Nil without an archive.
 	initial  *archive.State
-	refusal  error                // Why the archive does not permit a new cluster.
-	next     time.Time            // When to read it again.
+	refusal  error                // Why the archive or a setting does not permit a new cluster.
+	next     time.Time            // When to check that again.
 	joinable map[string]joinCheck // The last answer of the archive for each address in Config.Join.
+	answers  []answer             // The nodes that responded during the last attempt to join.
+}
+
+// answer is the status of a node in Config.Join.
+type answer struct {
+	addr   string
+	status peer.Status
 }
 
 // joinCheck is the result of archive.Founder.CheckJoin.
@@ -42,24 +49,30 @@ func (n *Node) beginFounding(cluster string) *founding {
 	f := &founding{n: n, cluster: cluster, joinable: map[string]joinCheck{}}
 	if n.config.Archive.Store != nil {
 		f.founder = archive.NewFounder(n.config.Archive, cluster)
-		if n.config.BootstrapExpect > 0 {
-			f.publish("it has not read its archive yet")
-		}
 	}
 
+	f.publish("it has not read its archive yet")
 	return f
 }
 
 func (f *founding) end() {
 	if f.founder != nil {
 		f.founder.Close()
-		f.n.startup.refusal.Store(nil)
-		f.n.startup.archive.Store(nil)
 	}
+
+	f.n.startup.refusal.Store(nil)
+	f.n.startup.archive.Store(nil)
 }
 
-// publish tells the other empty nodes why this one objects to a new cluster, if it does.
+// onlyJoins reports whether a new node never creates a cluster.
+func (c *Config) onlyJoins() bool { return len(c.Join) > 0 && c.BootstrapExpect == 0 }
+
+// publish tells the other empty nodes why this one objects to a new cluster because of its archive, if it does.
 func (f *founding) publish(problem string) {
+	if f.founder == nil || f.n.config.onlyJoins() {
+		return
+	}
+
 	f.n.startup.archive.Store(&peer.ArchiveStatus{
 		State:   peer.ArchiveAttaching,
 		Option:  f.n.config.Archive.Store.Target(),
@@ -67,13 +80,13 @@ func (f *founding) publish(problem string) {
 	})
 }
 
-// checkObjection returns an error if another empty node objects to a new cluster because of an archive that this node
-// does not name.
+// checkObjection returns an error if another empty node objects to a new cluster, because of
+// Config.ExistingCluster or of an archive that this node does not name.
 func (n *Node) checkObjection(s peer.Status, addr string) error {
 	a := s.Archive
 	store := n.config.Archive.Store
 	if s.ClusterID != "" || a == nil || a.Problem == "" || (store != nil && store.Target() == a.Option) {
-		return nil
+		return n.checkExistingOn(s, addr)
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s objects to a new cluster: %s", addr, a.Problem).
 		WithHint("Give every node the same archive settings. That node's --archive names %s.", a.Option)
@@ -81,17 +94,12 @@ func (n *Node) checkObjection(s peer.Status, addr string) error {
 
 // checkJoin returns an error if the archive keeps this node from joining the cluster at an address. Otherwise it
 // returns the ID of that cluster, or "" if there is no archive.
-func (f *founding) checkJoin(ctx context.Context, addr string) (cluster string, err error) {
+func (f *founding) checkJoin(ctx context.Context, addr string, s peer.Status) (cluster string, err error) {
 	if f.founder == nil {
 		return "", nil
 	}
-
-	asking, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
-
-	s, err := f.n.config.Peer.Admin(addr).StatusBrief(asking)
-	if err != nil || s.ClusterID == "" {
-		return "", cmp.Or[error](err, allocator.ErrNotServing)
+	if s.ClusterID == "" {
+		return "", allocator.ErrNotServing
 	}
 
 	last := f.joinable[addr]
@@ -130,35 +138,61 @@ func (n *Node) checkAllEmptied() error {
 
 // check updates f.refusal if that is due.
 func (f *founding) check(ctx context.Context) {
-	if f.founder != nil && !time.Now().Before(f.next) {
-		f.refuse(f.founder.Check(ctx), foundingRetry)
+	if !time.Now().Before(f.next) {
+		f.refuse(f.checkArchive(ctx), foundingRetry)
 	}
 }
 
-func (f *founding) refuse(err error, pause time.Duration) {
-	f.refusal = nil
+// errOnlyComplete takes the place of the message that shows the ID to restore, so that the operator decides again
+// whether the archive is complete.
+var errOnlyComplete = sqlstate.New(sqlstate.CannotConnectNow,
+	"the data directory is empty, and --archive-complete is set without --archive-restore").
+	WithHint("If it is left from an earlier restore, it could prevent a hold that the next one needs. " +
+		"Remove it from every node, and restart them.")
+
+// checkArchive returns an error unless the archive and its settings permit a new cluster.
+func (f *founding) checkArchive(ctx context.Context) error {
+	switch c := &f.n.config; {
+	case c.onlyJoins():
+		return nil
+	case c.Archive.Complete != "" && c.Archive.Restore == "":
+		return errOnlyComplete
+	case f.founder == nil:
+		return nil
+	}
+
+	return f.founder.Check(ctx)
+}
+
+// refuse sets f.refusal from the archive's answer, which may be nil. That answer comes before any other reason, because
+// it shows the ID to restore.
+func (f *founding) refuse(archiveErr error, pause time.Duration) {
 	f.next = time.Now().Add(pause)
-	if err == nil {
+	if archiveErr == nil {
+		f.refusal = f.explainExisting()
 		f.publish("")
+	} else {
+		e := *sqlstate.From(archiveErr)
+		e.Hint = cmp.Or(e.Hint, "Check --archive and its PostgreSQL server.")
+		f.refusal = &e
+		f.publish(e.Message)
+	}
+
+	if f.refusal == nil {
 		f.n.startup.refusal.Store(nil)
-		return
+	} else {
+		f.n.startup.refusal.Store(new(withHint(f.refusal)))
 	}
-
-	e := *sqlstate.From(err)
-	if e.Hint == "" {
-		e.Hint = "Check --archive and its PostgreSQL server."
-	}
-
-	f.refusal = &e
-	f.publish(e.Message)
-	f.n.startup.refusal.Store(new(withHint(&e)))
 }
 
-// try reports whether the node may now create its cluster. If not, f.refusal has the reason. An error is final.
+// try reports whether the node may now create its cluster. An error is final.
 func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	n := f.n
-	if f.founder == nil || f.refusal != nil {
-		return f.refusal == nil, nil
+	if f.refusal != nil || n.config.needsData() {
+		return false, nil
+	}
+	if f.founder == nil {
+		return true, nil
 	}
 	if err := n.checkNotNested(); err != nil {
 		return false, err
@@ -205,14 +239,17 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	return true, nil
 }
 
-// foundAlone waits until the archive, if any, permits a new standalone node to create its cluster.
+// foundAlone waits until its settings and its archive, if any, permit a new standalone node to create its cluster.
 func (n *Node) foundAlone(ctx context.Context) error {
 	f := n.beginFounding(n.identity.Cluster)
 	what := "the data directory is empty, so this node would create a new cluster"
 	defer f.end()
 
-	if n.config.restores() {
+	switch {
+	case n.config.restores():
 		what = "restoring from the archive"
+	case n.config.needsData():
+		what = "looking for existing data"
 	}
 
 	wait := n.beginWait(what)

@@ -33,8 +33,6 @@ func (f *ArchiveFlags) validate() error {
 	case !clusterID.MatchString(f.ArchiveComplete) ||
 		slices.Contains([]string{"true", "yes", "on", "1"}, f.ArchiveComplete):
 		return errors.New("--archive-complete: expected the cluster ID of --archive-restore")
-	case f.ArchiveRestore == "" && f.ArchiveComplete != "":
-		return errors.New("--archive-complete: requires --archive-restore")
 	case f.Archive == "" && f.ArchiveRestore != "":
 		return errors.New("--archive-restore: requires --archive")
 	case f.Archive == "" && f.ArchiveMargin != nil:

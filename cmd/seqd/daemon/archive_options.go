@@ -12,7 +12,7 @@ import (
 // archiveOptions converts the flags for the archive. It does not connect to PostgreSQL.
 func archiveOptions(f config.ArchiveFlags, logger *slog.Logger) (archive.Options, error) {
 	if f.Archive == "" {
-		return archive.Options{}, nil
+		return archive.Options{Complete: f.ArchiveComplete}, nil // An empty node still rejects that leftover.
 	}
 
 	store, err := pgstore.New(f.Archive)

@@ -1,0 +1,91 @@
+package node
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/hold"
+	"seqd/raftfsm/peer"
+)
+
+// Nodes that have all lost their data look like the nodes of a new cluster. With Config.ExistingCluster, the operator
+// states that they are not. An empty node with that setting then waits, and so do the other empty nodes that list it in
+// Config.Join. They can still join a cluster or restore an archive, because neither starts from nothing.
+//
+// Invariant: founding.try is the only way to a new cluster, and it checks the node's own setting. Node.checkObjection
+// checks those of the others just before.
+
+// needsData reports whether this node's own settings forbid a cluster that starts from nothing.
+func (c *Config) needsData() bool { return c.ExistingCluster && !c.restores() }
+
+// explainExisting returns an error if Config.ExistingCluster, here or on another node, is why this node waits. It is
+// not while a cluster is running that this node may yet join.
+func (f *founding) explainExisting() error {
+	n := f.n
+	isMember := func(a answer) bool { return len(a.status.Nodes) > 0 }
+	if slices.ContainsFunc(f.answers, isMember) {
+		return nil
+	}
+	if n.config.needsData() {
+		return n.errNeedsData()
+	}
+
+	var err error
+	for _, a := range f.answers {
+		err = cmp.Or(err, n.checkExistingOn(a.status, a.addr))
+	}
+
+	return err
+}
+
+// checkExistingOn returns an error if another empty node forbids the cluster that this one would create.
+func (n *Node) checkExistingOn(s peer.Status, addr string) error {
+	if !s.ExistingCluster || s.ClusterID != "" || n.config.restores() {
+		return nil
+	}
+
+	return sqlstate.Errorf(sqlstate.CannotConnectNow,
+		"the data directory is empty, and --existing-cluster on the node at %s forbids a new cluster", addr).
+		WithHint("%s", n.emptyAdvice())
+}
+
+func (n *Node) errNeedsData() error {
+	return sqlstate.New(sqlstate.CannotConnectNow,
+		"the data directory is empty, and --existing-cluster forbids a new cluster").
+		WithHint("%s", n.emptyAdvice())
+}
+
+// emptyAdvice lists the ways to end the wait. The one that can repeat values comes last.
+func (n *Node) emptyAdvice() string {
+	dir, err := filepath.Abs(n.config.DataDir)
+	if err != nil {
+		dir = n.config.DataDir
+	}
+
+	advice := "If the data is not in " + dir + " but elsewhere, stop this node, and correct --data-dir or mount the volume. "
+	if len(n.config.Join) > 0 {
+		advice += "If other nodes have it, start them, and make sure that this node can reach them. "
+	} else {
+		advice += "If a running cluster has it, add --join. "
+	}
+	if n.config.Archive.Store != nil {
+		advice += "If an archive has it, check that every node's --archive names that database. "
+	}
+
+	return advice + "If it is lost, " + hold.Restore + ". " +
+		"To create a new cluster, whose sequences start from the beginning, " +
+		"restart every node without --existing-cluster, and then set it again."
+}
+
+// countsAsEmpty reports whether this node's cluster is only the result of starting a new installation, as the package
+// does. Other nodes that joined it would start from nothing. The node must be choosing its cluster.
+func (n *Node) countsAsEmpty() bool {
+	if n.guard.Differs(n.identity.Node) { // Such a node may not have applied its log, and so only look blank.
+		return false
+	}
+
+	restored := n.store.Dir.Restored() || n.fsm.Archive().Restored != 0
+	return !restored && !n.hadOthers() && n.Blank()
+}
