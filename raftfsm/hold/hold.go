@@ -19,8 +19,8 @@
 //   - seqd cluster detach is the operator's statement that the disks are current. If the archive later refutes it, the
 //     cluster stops, and its hint leads to a Survivor. Superseded is the way out that release 0.7.0 has offered.
 //   - A dump loses no allocation of its target. Sequences that it leaves incomplete are suspended one by one.
-//   - Empty nodes and reverted disks look like a new cluster and a restart. Only an archive or another node can tell,
-//     and it then stops the cluster until the operator starts a new history.
+//   - Empty nodes and reverted disks look like a new cluster and a restart. Only an archive, another node or
+//     --existing-cluster can tell, and it then stops the cluster until the operator starts a new history.
 package hold
 
 import (

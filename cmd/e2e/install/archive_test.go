@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,6 +63,7 @@ func archiveLifecycle(s *site) {
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
 	s.follow(archivePage, "Attaching")
+	s.follow(archivePage, "Attaching") // The commands are safe to repeat.
 
 	used := ""
 	for restores := 1; restores <= 2; restores++ {
@@ -82,7 +84,17 @@ func archiveLifecycle(s *site) {
 		})
 
 		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], ": ID", ": "+used, 1)
+		if restores == 1 { // The next start would show no ID if the cleanup left this setting.
+			complete := "sudo sed -i '$a archive-complete: " + used + "' " + settings
+			steps[3].Commands = slices.Insert(steps[3].Commands, 1, complete)
+			steps[3].Shown = append(steps[3].Shown, "")
+		}
+
 		s.play(steps[3:])
+		if !strings.Contains(s.logs(), "left from a finished restore") {
+			t.Errorf("the server log lacks the warning that the manual announces:%s", s.logs())
+		}
+
 		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`,
 			restores)
 		if got := s.output(db1, query); got != "t\n" {

@@ -24,6 +24,7 @@ func TestImage(t *testing.T) {
 	i := unpackImage(t)
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i) })
+	t.Run("existing cluster", func(t *testing.T) { testExistingCluster(t, i) })
 	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
 	t.Run("test flags", func(t *testing.T) { testFlagsForTests(t, i, lab) })
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
@@ -68,7 +69,8 @@ func initScript(t *testing.T, sql string) mount {
 const postgresReady = "database system is ready to accept connections"
 
 func testFlagsForTests(t *testing.T, i *image, lab *netlab.Lab) {
-	env := []string{"POSTGRES_PASSWORD=secret", "SEQD_EPHEMERAL=true", "SEQD_IDS=large", "SEQD_POSTGRESQL_VERSION=17"}
+	env := []string{"POSTGRES_PASSWORD=secret", "SEQD_EPHEMERAL=true", "SEQD_IDS=large", "SEQD_POSTGRESQL_VERSION=17",
+		"SEQD_EXISTING_CLUSTER=true"}
 	c := i.create(t, lab.Prefix(0), env, initScript(t, "create sequence orders")).start("postgres")
 	c.awaitLog(postgresReady, 2).await(c.healthy)
 	expectQuery(t, "postgresql://postgres:secret@"+lab.Addr(0)+":5432/postgres",
@@ -139,6 +141,31 @@ func testSlowInitialization(t *testing.T, i *image) {
 	}
 
 	c.stop()
+}
+
+// testExistingCluster starts a container with an empty volume, and then with one that has data.
+func testExistingCluster(t *testing.T, i *image) {
+	const forbidden = "--existing-cluster forbids a new cluster"
+	env := []string{"POSTGRES_PASSWORD=secret"}
+	mounts := []mount{i.volume(t, "/var/lib/postgresql/data"), initScript(t, "create sequence orders")}
+	byVariable := i.create(t, ownNetwork, append(env, "SEQD_EXISTING_CLUSTER=true"), mounts...)
+	plain := i.create(t, ownNetwork, env, mounts...)
+
+	for c, args := range map[*container][]string{byVariable: nil, plain: {"postgres", "--existing-cluster=true"}} {
+		c.start(args...).awaitLog(forbidden, 1)
+		c.expect(1, "rejecting connections", "pg_isready", "--timeout=0")
+		c.expect(2, forbidden, "seqd", "health")
+
+		if log := c.process.Tail(); c.healthy() || strings.Contains(log, "initialization script") {
+			t.Errorf("the container is healthy, or has run its script:\n%s", log)
+		}
+		c.stop()
+	}
+
+	plain.start().awaitLog(postgresReady, 2).stop()
+	byVariable.start().awaitLog(postgresReady, 2)
+	byVariable.expect(0, "1\n", "psql", "-U", "postgres", "-Atc", "select nextval('orders')")
+	byVariable.stop()
 }
 
 func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,6 +38,7 @@ func TestDebianPackage(t *testing.T) {
 		"growth":  growth,
 		"cluster": clusterLifecycle,
 		"archive": archiveLifecycle,
+		"afresh":  startAfresh,
 		"upgrade": upgradeAndGoBack,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +129,7 @@ func clusterLifecycle(s *site) {
 
 	s.unplug(db1, true)
 	blocks := section(t, "docs/clusters.md", "Setting up three nodes with TLS")
-	commands := blocks[len(blocks)-1].Commands
+	commands := blocks[slices.IndexFunc(blocks, func(b manual.Block) bool { return b.Where == "a client" })].Commands
 	c.nextval(commands[len(commands)-1])
 	s.unplug(db1, false)
 	s.awaitCluster(db1)
@@ -150,6 +152,8 @@ func clusterLifecycle(s *site) {
 
 	s.follow("docs/backup-and-recovery.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
+	s.follow("docs/backup-and-recovery.md", "1. Stop the old cluster and its clients")
+	s.skipRestore()
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	s.awaitCluster(db1)
 	s.endHold()
@@ -167,6 +171,31 @@ func clusterLifecycle(s *site) {
 	s.endHold()
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()
+}
+
+// skipRestore follows "Restoring a backup" without its second block, which restores. No cluster may start.
+func (s *site) skipRestore() {
+	steps := section(s.t, "docs/backup-and-recovery.md", "Restoring a backup")
+	s.play(slices.Delete(steps, 1, 2))
+
+	for _, h := range s.nodes {
+		s.expect(h, "sudo seqd health", "unavailable: the data directory is empty, and --existing-cluster forbids …\n")
+	}
+}
+
+// startAfresh loses all data, and then creates a new cluster on purpose.
+func startAfresh(s *site) {
+	s.provide(1)
+	db1 := s.nodes[0]
+	s.follow("docs/install.md", "Running as a service")
+
+	steps := section(s.t, "docs/install.md", "Preventing an empty cluster")
+	s.play(steps[:1]) // The setting is there already.
+	s.skipRestore()
+
+	s.play(steps[1:])
+	s.expect(db1, "sudo seqd health", "healthy: …\n")
+	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`)
 }
 
 // endHold takes the last step of the restore procedure.

@@ -228,7 +228,7 @@ func (s *site) enter(h *host, line string) {
 	case h.init == 0 && line == "sudo systemctl reload seqd":
 		must.OK(t, signal(h.service.process, syscall.SIGHUP))
 	case h.init == 0 && isSystemctl:
-		if action == "stop seqd" || action == "restart seqd" {
+		if h.service.running && (action == "stop seqd" || action == "restart seqd") {
 			h.service.stop(t)
 		}
 		if action != "stop seqd" {

@@ -102,7 +102,7 @@ func TestServerConfigurationIsIgnored(t *testing.T) {
 	cmd := command(t, "--", "sh", "-c", "echo $PGHOST:$PGPORT")
 	cmd.Env = append(cmd.Env, "HOME="+home, "TMPDIR="+home, "SEQD_DATA_DIR="+home+"/data",
 		"SEQD_LISTEN=127.0.0.1:1", "SEQD_JOIN=127.0.0.1:1",
-		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret",
+		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret", "SEQD_EXISTING_CLUSTER=true",
 		"SEQD_INIT=missing.sql", "SEQD_SOCKET_DIR="+home,
 		"SEQD_CONFIG="+write(t, "seqd.yaml", "database: live\nnot-a-key: 1\ndata-dir: "+home+"/other\n"))
 
