@@ -25,6 +25,10 @@ type file struct {
 	values map[string]yaml.Node // Keyed by flag name.
 	// used holds the names of the flags that took their value from this file.
 	used map[string]bool
+	// workingDir is the directory in which the server that reads the file runs. It is "" for this process.
+	workingDir string
+	// warnings holds the warnings about the values that Resolve has returned.
+	warnings []Warning
 }
 
 // load implements kong.ConfigurationLoader.
@@ -173,15 +177,15 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		return list, err
 	case node.Kind != yaml.ScalarNode:
 		return nil, errors.New("expected a value, not nested keys")
+	case flag.Name == "data-dir":
+		var dir string
+		dir, f.warnings = f.dataDir()
+		return dir, nil
 	case node.Tag == "!!null": // A key without a value counts as unset.
-		if flag.Name == "data-dir" && isDir(emptyKey) {
-			return emptyKey, nil
-		}
 		return nil, nil
-	case flag.Name == "node-id" || flag.Name == "data-dir":
-		// Parse the node ID and the data directory as YAML values rather than as plain text, so that 007 becomes 7,
-		// for example. seqd 0.1.0 parsed them this way, and a node created by that release must keep its ID and
-		// directory.
+	case flag.Name == "node-id":
+		// Parse the node ID as a YAML value rather than as plain text, so that 007 becomes 7, for example. seqd 0.1.0
+		// parsed it this way, and a node must keep its ID.
 		var value any
 		err := node.Decode(&value)
 		return fmt.Sprint(value), err

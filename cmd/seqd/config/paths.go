@@ -9,10 +9,6 @@ import (
 	"strings"
 )
 
-// emptyKey is a directory name that release 0.1.0 used by accident. It became the data directory if the
-// configuration file had the key "data-dir" without a value.
-const emptyKey = "<nil>"
-
 // expandDataDir returns the path of the data directory. It removes quotes and expands ~ and variables, because no
 // shell has processed a value from a configuration file or an environment variable.
 //

@@ -62,6 +62,12 @@ func (d serviceDefaults) note(format string, args ...any) {
 	fmt.Fprintf(d.ctx.Stderr, "seqd: "+format+"\n", args...)
 }
 
+func (d serviceDefaults) warnAboutDataDir() {
+	for _, warning := range serviceDataDirWarnings() {
+		d.note("warning: %s", warning)
+	}
+}
+
 // given reports whether the command line or the environment sets any of the named flags.
 func (d serviceDefaults) given(names ...string) bool {
 	return slices.ContainsFunc(d.ctx.Path, func(p *kong.Path) bool {
@@ -186,6 +192,7 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 			return err
 		}
 
+		d.warnAboutDataDir()
 		if vacant(s.DataDir) {
 			r.DataDir = s.DataDir
 			d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
@@ -232,6 +239,7 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 				c.Recover.DataDir, s.DataDir)
 		}
 
+		d.warnAboutDataDir()
 		c.Recover.DataDir = s.DataDir
 		d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
+	"go.yaml.in/yaml/v3"
 )
 
 // ServiceFile is the configuration file of the packaged service, and ServiceUser is the user who runs the service.
@@ -23,8 +24,9 @@ var (
 	ServiceUser = "seqd"
 )
 
-// serviceWorkingDir is the service's WorkingDirectory, against which it resolves relative paths.
-const serviceWorkingDir = "/var/lib/seqd"
+// serviceWorkingDir is the service's WorkingDirectory, against which it resolves relative paths. It is a
+// variable so that tests can replace it.
+var serviceWorkingDir = "/var/lib/seqd"
 
 // ServiceTLSDir returns the directory that holds the service's certificates.
 func ServiceTLSDir() string { return filepath.Join(filepath.Dir(ServiceFile), "tls") }
@@ -38,10 +40,10 @@ func ServiceUserFor(dir string) string {
 	return ""
 }
 
-// ReadSettings returns the settings of a configuration file as text, keyed by flag name. The elements of a list are
-// joined with commas.
+// ReadSettings returns the settings of a configuration file for the service as text, keyed by flag name. The elements
+// of a list are joined with commas.
 func ReadSettings(in io.Reader) (map[string]string, error) {
-	f := &file{}
+	f := &file{workingDir: serviceWorkingDir}
 	if _, err := f.load(in); err != nil {
 		return nil, err
 	}
@@ -88,19 +90,32 @@ func readService() (*Serve, error) {
 	return s, nil
 }
 
+// serviceDataDirWarnings returns the warnings about the key "data-dir" in ServiceFile. It ignores the errors that
+// readService reports.
+func serviceDataDirWarnings() []Warning {
+	in, err := os.Open(ServiceFile)
+	if err != nil {
+		return nil
+	}
+	defer in.Close()
+
+	f := &file{workingDir: serviceWorkingDir}
+	if _, err := f.load(in); err != nil || f.values["data-dir"].Kind != yaml.ScalarNode {
+		return nil
+	}
+
+	_, warnings := f.dataDir()
+	return warnings
+}
+
 // serverOf returns the addresses and paths of a server with the given settings. Relative paths are resolved as the
 // service would resolve them.
 func serverOf(set map[string]string) (*Serve, error) {
-	path := func(text string) string {
-		if text == "" || filepath.IsAbs(text) {
-			return text
-		}
-		return filepath.Join(serviceWorkingDir, text)
-	}
+	path := func(text string) string { return inDir(serviceWorkingDir, text) }
 
 	s := &Serve{
 		Listen:  strings.Split(cmp.Or(set["listen"], "127.0.0.1:5433"), ","),
-		DataDir: path(cmp.Or(set["data-dir"], "seqd-data")),
+		DataDir: path(cmp.Or(set["data-dir"], defaultDataDir)),
 	}
 	s.TLSCert = path(set["tls-cert"])
 	s.NodeID = set["node-id"]

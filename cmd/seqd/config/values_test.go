@@ -225,16 +225,6 @@ func TestDataDir(t *testing.T) {
 			c.want = c.literal
 		}
 	}
-
-	if err := os.Mkdir(emptyKey, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if s, err := withFile(t, "data-dir:\n"); err != nil || s.DataDir != emptyKey {
-		t.Errorf("an empty data-dir does not select the same directory as in release 0.1.0: %v", err)
-	}
-	if s, err := withFile(t, "data-dir: 007\nnode-id: 01\n"); err != nil || s.DataDir != "7" || s.NodeID != "1" {
-		t.Errorf("numeric names are not read as in release 0.1.0: %+v, %v", s, err)
-	}
 }
 
 func TestKeywordsIgnoreCase(t *testing.T) {

@@ -52,7 +52,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
 
-	list := append(sharedSettingWarnings(ctx, f), invisibleValues(ctx)...)
+	list := slices.Concat(sharedSettingWarnings(ctx, f), invisibleValues(ctx), f.warnings)
 	if is[*Run](ctx) {
 		// The command promises to ignore the user's server. Only the variables of TestFlags are probably meant for it.
 		list = slices.DeleteFunc(list, func(w Warning) bool {
