@@ -116,6 +116,8 @@ func (u unguarded) Epoch(oid engine.OID) uint64 { return u.s.caller().Epoch(oid)
 
 func (u unguarded) Cached(oid engine.OID) uint64 { return u.s.caller().Cached(oid) }
 
+func (u unguarded) HadOversizedMessage() bool { return u.s.hadOversized }
+
 func (u unguarded) Disposable() bool {
 	return u.s.directory.Disposable != nil && u.s.directory.Disposable()
 }
