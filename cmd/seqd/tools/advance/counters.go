@@ -36,6 +36,7 @@ type comparison struct {
 	anyKnown        bool           // whether seqd has the request of any document
 	contradictions  contradictions // The job fails if there are any.
 	matched         int64          // number of keys that seqd has too
+	older           int64          // number of those keys that are past their stored numbers
 	exhausted       int64          // number of keys that have no value left after an old generator
 	growth          int64          // key memory that the changes need, in bytes
 	longest         []keyMove      // the longest moves
@@ -48,6 +49,7 @@ type comparison struct {
 	initial sequence.State // the key's position in seqd
 	at      sequence.State // its position after the changes so far
 	counted bool           // whether the key is included in Findings.Ahead
+	reached bool           // whether a record accounts for initial; see noteStored
 	series  series         // used only for gapless numbers
 }
 
@@ -78,6 +80,8 @@ func (c *comparison) addBatch(batch []record, last map[string]int64, requests ma
 		if err != nil {
 			return err
 		}
+
+		c.noteStored(r)
 	}
 
 	return nil
@@ -95,6 +99,7 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 	c.key = r.Key
 	c.started = true
 	c.counted = false
+	c.reached = false
 	c.series = series{}
 	c.Count++
 
@@ -119,6 +124,10 @@ func (c *comparison) endKey(isLast bool) error {
 				c.generated.last))
 		}
 		return nil
+	}
+
+	if c.exists && !c.reached {
+		c.older++
 	}
 
 	c.endNumber()

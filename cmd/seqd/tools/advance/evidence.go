@@ -38,6 +38,7 @@ import (
 //	A query hides its column.                              Warn.                 warnAboutUnknownGenerator
 //	seqd has used a sequence or keys that no query finds.  Warn.                 ordinary.go, keys.go
 //	No ID is read during a hold.                           Warn.                 estimates.go
+//	The stored IDs are older than the restored data.       Warn.                 outdated.go
 //	The option retain contradicts the entry.               Warn.                 warnAboutDefinition
 
 // evidence holds the origins of the IDs of one job.

@@ -129,6 +129,9 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 	}
 
 	j.reportDoubts(c)
+	if err := j.noteAge(ctx, c); err != nil {
+		return err
+	}
 
 	if !j.filled.isEmpty() {
 		if err := j.checkFilled(ctx, writer); err != nil {

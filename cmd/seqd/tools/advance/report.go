@@ -57,6 +57,7 @@ type Result struct {
 	label    string      // the name as the file would spell it
 	sequence *definition // nil for counters in rows, and before validation
 	skip     pgsql.Text  // the statement that moves an estimated position further; "" if the position is known
+	age      age         // for Report.warnIfOutdated
 
 	passedGaps      passedGaps // for Report.warnAboutAssignments
 	mayHaveAssigned bool       // whether the job has started to load its assignments

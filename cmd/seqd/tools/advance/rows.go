@@ -148,6 +148,7 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 		return err
 	}
 
+	j.noteAge(c)
 	for _, doubt := range c.doubts {
 		j.evidence.warn("%s", doubt)
 	}
