@@ -37,6 +37,7 @@ type comparison struct {
 	contradictions  contradictions // The job fails if there are any.
 	matched         int64          // number of keys that seqd has too
 	older           int64          // number of those keys that are past their stored numbers
+	muchOlder       int64          // number of those keys that lack more than their last number
 	exhausted       int64          // number of keys that have no value left after an old generator
 	growth          int64          // key memory that the changes need, in bytes
 	longest         []keyMove      // the longest moves
@@ -50,6 +51,7 @@ type comparison struct {
 	at      sequence.State // its position after the changes so far
 	counted bool           // whether the key is included in Findings.Ahead
 	reached bool           // whether a record accounts for initial; see noteStored
+	nearby  bool           // whether a stored number is at most one call before initial
 	series  series         // used only for gapless numbers
 }
 
@@ -100,6 +102,7 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 	c.started = true
 	c.counted = false
 	c.reached = false
+	c.nearby = false
 	c.series = series{}
 	c.Count++
 
@@ -128,6 +131,9 @@ func (c *comparison) endKey(isLast bool) error {
 
 	if c.exists && !c.reached {
 		c.older++
+		if !c.nearby {
+			c.muchOlder++
+		}
 	}
 
 	c.endNumber()

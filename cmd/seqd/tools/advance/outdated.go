@@ -10,27 +10,36 @@ import (
 
 // After a restore, the queries may read a copy of a database that is even older than the restored data. A restore moves
 // neither keys nor rows, so the sign of such a copy is a counter that is past its stored numbers. The last number of a
-// key may also have been deleted or never stored, so the sign counts only if no ID in the file can be newer than the
+// key may also have been deleted or never stored, so the sign counts only if no ID in the file is newer than the
 // restored data.
 //
-// seqd does not record where a counter was before it was moved. An ID that such a counter has passed can therefore be
-// newer. That applies to every ordinary counter, because a restore moves it by an estimate. Keys that seqd cluster skip
-// has moved cannot be recognized, and count as restored.
+// A restore moves every ordinary counter by an estimate, and does not record where it was. An ID that such a counter
+// has passed therefore has an unknown age. If the file has one, the warning needs a stronger sign, which is that most
+// keys lack several numbers.
+//
+// Keys that seqd cluster skip has moved cannot be recognized, and count as restored.
 
 // age describes the stored IDs of a job in relation to the restored data.
 type age struct {
 	older      int64 // number of keys or rows whose stored numbers end before the restored one
+	muchOlder  int64 // number of those that lack more than their last number
 	mayBeNewer bool
+	unknown    bool // whether an estimate hides the age
 }
 
 // noteStored records whether a document or a stored number accounts for the key's last number in seqd. A number after
 // the previous one does, because an application can use each call for a block of numbers.
 func (c *comparison) noteStored(r record) {
 	last := c.initial.LastValue
-	isOlder := isAhead(c.params, after(r.Number), last) &&
-		sequence.Distance(r.Number, last) >= sequence.Distance(c.params.Increment, 0)
+	distance := sequence.Distance(r.Number, last)
+	step := sequence.Distance(c.params.Increment, 0)
+	isOlder := isAhead(c.params, after(r.Number), last) && distance >= step
+	isNearby := distance/2 < step
 	isAwaited := c.series.allocated[last] != ""
 
+	if r.Numbered && isNearby {
+		c.nearby = true
+	}
 	if isAwaited || (r.Numbered && !isOlder) {
 		c.reached = true
 	}
@@ -47,7 +56,7 @@ func (j *keysJob) noteAge(ctx context.Context, c *comparison) error {
 	// An earlier run that has loaded newer numbers has also ended the staleness.
 	stale, err := d.hasStaleKeys(ctx)
 	if stale {
-		j.age = age{older: c.older}
+		j.age = age{older: c.older, muchOlder: c.muchOlder}
 	}
 
 	return err
@@ -59,6 +68,7 @@ func (j *rowsJob) noteAge(c *comparison) {
 	j.age = age{mayBeNewer: c.older < c.Count || c.generated != nil}
 	if j.run.onHold {
 		j.age.older = c.older
+		j.age.muchOlder = c.muchOlder
 	}
 }
 
@@ -70,17 +80,26 @@ func (r *Report) warnIfOutdated() {
 	}
 
 	var labels []string
-	var older int64
+	var older, muchOlder, keys int64
+	var unknown bool
 	for _, result := range r.Results {
+		if result.age.unknown {
+			unknown = true
+			continue
+		}
+
+		keys += result.Count
+		muchOlder += result.age.muchOlder
 		if result.age.older > 0 {
 			labels = append(labels, result.label)
 			older += result.age.older
 		}
 	}
 
-	if older > 0 {
+	isLikely := !unknown || muchOlder > keys/2
+	if older > 0 && isLikely {
 		r.warnAbout(phrase.List(labels, ", "),
-			"no stored ID is newer than the restored data, which is past the stored numbers of %s. "+
+			"no stored ID is known to be newer than the restored data, which is past the stored numbers of %s. "+
 				"Before the applications start, check that the file names their current databases. "+
 				"If it names an outdated copy, IDs will repeat, so correct it, and run the command again",
 			phrase.GroupedCount(older, "key"))

@@ -46,13 +46,15 @@ func TestOutdatedCopy(t *testing.T) {
 		entries string
 		warns   bool
 	}{
-		"older key":         {older, true},
-		"descending":        {keyed("down", "('x', -9)"), true},
-		"older block":       {keyed("blocks", "('x', 1)"), true},
-		"older document":    {documents("d", "VALUES ('r1', 1)"), true},
-		"older row":         {keyed("b", "('x', 10)") + row(5), true},
-		"other entry equal": {older + keyed("b", "('x', 10)"), true},
-		"other entry empty": {older + plain("p", noIDs), true},
+		"most keys, and an estimate":    {keyed("a", "('x', 5), ('y', 8)") + plain("p", "SELECT 5"), true},
+		"last numbers, and an estimate": {keyed("a", "('x', 9), ('y', 9)") + plain("p", "SELECT 5"), false},
+		"older key":                     {older, true},
+		"descending":                    {keyed("down", "('x', -9)"), true},
+		"older block":                   {keyed("blocks", "('x', 1)"), true},
+		"older document":                {documents("d", "VALUES ('r1', 1)"), true},
+		"older row":                     {keyed("b", "('x', 10)") + row(5), true},
+		"other entry equal":             {older + keyed("b", "('x', 10)"), true},
+		"other entry empty":             {older + plain("p", noIDs), true},
 
 		"all keys equal":           {keyed("a", "('x', 10), ('y', 10), ('x', 3)") + keyed("down", "('x', -10)"), false},
 		"partly used block":        {keyed("blocks", "('x', 2)"), false},
