@@ -99,6 +99,14 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		})
 	}
 
+	if cli.Serve.Ephemeral && cli.Serve.ExistingCluster {
+		list = append(list, Warning{
+			"setting has no effect, because the server is ephemeral",
+			"existing-cluster",
+			"if this server must keep its sequences, stop it, and remove --ephemeral",
+		})
+	}
+
 	// SCRAM ignores most other invisible characters.
 	if password := cli.Serve.Password; strings.TrimSpace(password) != password {
 		list = append(list, Warning{

@@ -28,7 +28,10 @@ func TestWarnings(t *testing.T) {
 		{file: `data-dir: "/srv\u2060/seqd"`, want: "U+2060"},
 		{variable: "SEQD_SET=search_path=app\u200b", want: `"set"`},
 		{variable: "SEQD_PASSWORD=secret\r", want: "white space"},
+		{args: "--ephemeral", variable: "SEQD_EXISTING_CLUSTER=true", want: "because the server is ephemeral"},
 
+		{variable: "SEQD_EXISTING_CLUSTER=true"},
+		{args: "restore b", file: "existing-cluster: true"},
 		{file: "\ufeffdata-dir: /srv/my data \r\nnode-id: db1 # a\u00a0comment\r\n"},
 		{variable: "SEQD_DATA_DIR=/srv\r"},
 		{variable: "SEQD_SET=search_path=app\r\ntimezone=UTC\r\n"},
