@@ -64,7 +64,8 @@ func (n *Node) emptyAdvice() string {
 		dir = n.config.DataDir
 	}
 
-	advice := "If the data is not in " + dir + " but elsewhere, stop this node, and correct --data-dir or mount the volume. "
+	advice := "This node uses " + dir + ". " +
+		"If the data is elsewhere, stop the node, and correct --data-dir or mount the volume. "
 	if len(n.config.Join) > 0 {
 		advice += "If other nodes have it, start them, and make sure that this node can reach them. "
 	} else {
