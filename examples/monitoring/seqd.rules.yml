@@ -105,6 +105,30 @@ groups:
           description: Unless you have just restored the cluster, it may be repeating values. Follow the runbook, even if the alert has ended.
           runbook: docs/runbook.md#history-went-back
 
+      # The next rule serves SeqdTwoClusters. A leader counts if its term began at least two minutes ago, and its last
+      # sample is less than 90 seconds old. A replaced leader thus stops counting before its successor starts, even if
+      # its last sample stays visible. The limit of 90 seconds allows for one scrape per minute.
+      - record: seqd:established_leader_info
+        expr: |
+          seqd_info and time() - timestamp(seqd_info) < 90
+          and ignoring (leader, version) (seqd_raft_leader == 1 and seqd_raft_term == seqd_raft_term offset 2m)
+
+      - alert: SeqdTwoClusters
+        # The name and the start time identify a leader. A node that is scraped twice counts once, but its clone counts
+        # separately. The duration covers one scrape of a frozen leader that does not know that it has been replaced.
+        expr: |
+          count by (job, namespace) (
+            count_values by (job, namespace, leader) (
+              "start_time", process_start_time_seconds * ignoring (leader, version) group_right () seqd:established_leader_info
+            )
+          ) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} has {{ $value }} clusters, each with its own leader"
+          description: The clusters can return the same values, even if each reports that it is healthy.
+          runbook: docs/runbook.md#two-clusters
+
       - alert: SeqdLogStalled
         expr: seqd_log_stalled == 1
         for: 15s

@@ -100,6 +100,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="SeqdHistoryWentBack", alertstate="pending", job="seqd", severity="critical"}', value: 3}
 
+  - name: with one scrape per minute, two scrapes must show the lower index
+    interval: 1m
+    input_series:
+      - {series: 'seqd_raft_leader{job="once", instance="a"}', values: '1x8'}
+      - {series: 'seqd_raft_commit_index{job="once", instance="a"}', values: '9000+180x3 9450+180x4'}
+      - {series: 'seqd_raft_leader{job="twice", instance="a"}', values: '1x8'}
+      - {series: 'seqd_raft_commit_index{job="twice", instance="a"}', values: '9000+180x3 9270+180x4'}
+    promql_expr_test:
+      - expr: group by (job) (ALERTS{alertname="SeqdHistoryWentBack", alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{job="twice"}', value: 1}
+
   - name: clusters differ in their job or namespace, and only one starts empty
     interval: 15s
     input_series:
