@@ -33,9 +33,12 @@ spec:
       capabilities: {drop: [ALL]}
     volumeMounts:
     - {name: claim, mountPath: /var/lib/seqd}
+    - {name: archive, mountPath: /etc/seqd/archive, readOnly: true}
   volumes:
   - name: claim
     persistentVolumeClaim: {claimName: claim-name}
+  - name: archive
+    secret: {secretName: seqd-archive, defaultMode: 0440, optional: true}
   # This pod cannot start while a server runs on any Linux machine, and no server can start while this pod exists.
   # Keep the rule last, because docs/kubernetes.md cuts it off for the volume of the backups.
   affinity:

@@ -59,7 +59,7 @@ metadata:
   name: seqd
   labels: {app.kubernetes.io/name: seqd}
 spec:
-  replicas: 3
+  replicas: 3  # Change SEQD_JOIN and SEQD_BOOTSTRAP_EXPECT with it. See docs/kubernetes.md#scaling.
   serviceName: seqd-nodes
   # No node becomes ready until a majority is running, so OrderedReady would never start the second pod.
   podManagementPolicy: Parallel
@@ -115,7 +115,9 @@ spec:
         # New nodes use these two settings to form or join a cluster. Existing members ignore them.
         - {name: SEQD_JOIN, value: "seqd-0.seqd-nodes:5533,seqd-1.seqd-nodes:5533,seqd-2.seqd-nodes:5533"}
         - {name: SEQD_BOOTSTRAP_EXPECT, value: "3"}
-        # Do not make the secret optional: without it, empty pods would form a new cluster.
+        # Enable this after the first start, and keep it. See docs/kubernetes.md#preventing-an-empty-cluster.
+        #- {name: SEQD_EXISTING_CLUSTER, value: "true"}
+        # Do not make this reference optional, or pods would start without the archive if the secret is missing.
         #- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: seqd-archive, key: url}}}
         ports:
         - {name: postgresql, containerPort: 5433}
@@ -153,6 +155,7 @@ spec:
         - {name: rules, mountPath: /etc/seqd/rules, readOnly: true}
         - {name: server, mountPath: /etc/seqd/server, readOnly: true}
         - {name: nodes, mountPath: /etc/seqd/nodes, readOnly: true}
+        - {name: archive, mountPath: /etc/seqd/archive, readOnly: true}
       volumes:
       - name: rules
         configMap: {name: seqd}
@@ -160,6 +163,8 @@ spec:
         secret: {secretName: seqd-server, defaultMode: 0440}
       - name: nodes
         secret: {secretName: seqd-nodes, defaultMode: 0440}
+      - name: archive  # For the password file, which Kubernetes updates without a restart.
+        secret: {secretName: seqd-archive, defaultMode: 0440, optional: true}
   volumeClaimTemplates:
   - metadata:
       name: data

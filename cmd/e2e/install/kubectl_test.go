@@ -2,6 +2,7 @@ package install
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +28,8 @@ import (
 type kubernetes struct {
 	*pods
 	shell       *interp.Runner
-	literals    map[string]string         // The values in generic secrets, by "SECRET/KEY".
+	literals    map[string]string         // The values in the secret seqd-archive, by key.
+	added       []variable                // The variables from kubectl set env, which kubectl apply keeps.
 	maintenance map[string]maintenancePod // By name.
 
 	scaledDown bool // The StatefulSet has no replicas.
@@ -99,25 +101,32 @@ func (k *kubernetes) dispatch(next interp.ExecHandlerFunc) interp.ExecHandlerFun
 	}
 }
 
-// kubectl runs one command. One that would wait forever fails.
+// kubectl runs one command. One that would time out fails at once.
 func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 	line := strings.Join(args, " ")
 	if args[0] == "exec" {
 		return k.execute(h, args[1:])
 	}
-	if secret, ok := strings.CutPrefix(line, "create secret generic "); ok {
-		name, literal, _ := strings.Cut(secret, " --from-literal=")
-		key, value, _ := strings.Cut(literal, "=")
-		k.literals[name+"/"+key] = value
+	if literals, ok := strings.CutPrefix(line, "create secret generic seqd-archive --from-literal="); ok {
+		for literal := range strings.SplitSeq(literals, " --from-literal=") {
+			key, value, _ := strings.Cut(literal, "=")
+			k.setSecret(key, value)
+		}
 		return nil
 	}
-	if setting, ok := strings.CutPrefix(line, "set env statefulset/seqd "); ok {
-		k.setEnv(setting)
+	if patch, ok := strings.CutPrefix(line, "patch secret seqd-archive -p "); ok {
+		return k.patchSecret(patch)
+	}
+	if settings, ok := strings.CutPrefix(line, "set env statefulset/seqd "); ok {
+		k.setEnv(strings.Fields(settings))
 		return nil
+	}
+	if pods, ok := strings.CutSuffix(line, " --for=condition=Ready --timeout=10s"); ok {
+		return k.checkReady(strings.Split(pods, " pod/")[1:])
 	}
 
 	switch line {
-	case "rollout status statefulset/seqd",
+	case "rollout status statefulset/seqd --timeout=10m",
 		"wait statefulset/seqd --for=jsonpath={.status.readyReplicas}=3 --timeout=10m":
 		if len(k.running) < 3 {
 			return interp.ExitStatus(1)
@@ -135,6 +144,8 @@ func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 		k.rollOut()
 	case "delete pod seqd-0":
 		k.deletePod(0)
+	case "delete pod seqd-2":
+		k.deletePod(2)
 	case "delete pod -l app.kubernetes.io/name=seqd":
 		k.stopAll()
 		k.startAll()
@@ -168,7 +179,9 @@ func (k *kubernetes) apply() {
 	objects, err := decodeObjects(file)
 	must.OK(k.t, err)
 	k.set = objects["StatefulSet"]
-	k.resolve(k.set.Spec.Template.Spec.Containers[0].Env)
+	container := &k.set.Spec.Template.Spec.Containers[0]
+	container.Env = append(container.Env, k.added...)
+	k.resolve(container.Env)
 	k.revision++
 
 	switch {
@@ -182,26 +195,61 @@ func (k *kubernetes) apply() {
 	}
 }
 
-// setEnv adds a variable to the servers, as NAME=VALUE, or removes one, as NAME-.
-func (k *kubernetes) setEnv(setting string) {
+// setEnv sets variables of the servers, as NAME=VALUE, or removes them, as NAME-.
+func (k *kubernetes) setEnv(settings []string) {
 	container := &k.set.Spec.Template.Spec.Containers[0]
-	k.revision++
+	for _, setting := range settings {
+		name, value, sets := strings.Cut(setting, "=")
+		matches := func(v variable) bool { return v.Name == strings.TrimSuffix(name, "-") }
+		container.Env = slices.DeleteFunc(container.Env, matches)
+		k.added = slices.DeleteFunc(k.added, matches)
 
-	if name, value, ok := strings.Cut(setting, "="); ok {
-		container.Env = append(container.Env, variable{Name: name, Value: value})
-		k.replace(2) // A rollout begins although no pod is ready, and then waits for this one.
-		return
+		if sets {
+			container.Env = append(container.Env, variable{Name: name, Value: value})
+			k.added = append(k.added, variable{Name: name, Value: value})
+		}
 	}
 
-	container.Env = slices.DeleteFunc(container.Env, func(v variable) bool { return v.Name+"-" == setting })
+	k.revision++
 	k.rollOut()
+}
+
+// setSecret stores a value in the secret seqd-archive. Running pods see it in their file, but not in a variable.
+func (k *kubernetes) setSecret(key, value string) {
+	k.literals[key] = value
+	k.writeSecret("archive/"+key, []byte(value))
+}
+
+func (k *kubernetes) patchSecret(patch string) error {
+	var secret struct{ StringData map[string]string }
+	if err := json.Unmarshal([]byte(patch), &secret); err != nil {
+		return err
+	}
+
+	for key, value := range secret.StringData {
+		k.setSecret(key, value)
+	}
+
+	return nil
+}
+
+// checkReady implements kubectl wait for pods.
+func (k *kubernetes) checkReady(names []string) error {
+	for _, name := range names {
+		if k.running[name] == nil {
+			return interp.ExitStatus(1)
+		}
+	}
+
+	k.awaitReady()
+	return nil
 }
 
 // resolve sets the values of the variables that refer to a secret.
 func (k *kubernetes) resolve(env []variable) {
 	for i, v := range env {
 		if from := v.ValueFrom.SecretKeyRef; from.Name != "" {
-			env[i].Value = k.literals[from.Name+"/"+from.Key]
+			env[i].Value = k.literals[from.Key]
 		}
 	}
 }
@@ -237,7 +285,11 @@ func (k *kubernetes) deletePod(ordinal int) {
 
 // rollOut replaces the outdated pods from the highest ordinal down. It never checks the pods that it has yet to reach.
 func (k *kubernetes) rollOut() {
-	if k.onDelete {
+	if k.onDelete || k.scaledDown {
+		return
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(k.running)), k.ready) {
+		k.replace(2) // A rollout begins although no pod is ready, and then waits for this one.
 		return
 	}
 
@@ -263,8 +315,13 @@ func (k *kubernetes) startMaintenance(in io.Reader) error {
 
 	container := spec.Containers[0]
 	k.resolve(container.Env)
-	volume := mount{k.claim(name), container.VolumeMounts[0].Path}
-	k.maintenance[name] = maintenancePod{newMachine(k.t, k.image.root, k.lab.Prefix(0), volume), spec}
+
+	mounts := []mount{{k.claim(name), container.VolumeMounts[0].Path}}
+	for _, v := range container.VolumeMounts[1:] {
+		mounts = append(mounts, mount{k.volume(v.Name), v.Path})
+	}
+
+	k.maintenance[name] = maintenancePod{newMachine(k.t, k.image.root, k.lab.Prefix(0), mounts...), spec}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package install
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,6 +16,8 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/sqltest"
 )
+
+const stepOne = "1. Stop the old cluster and its clients"
 
 // code returns a code block of a section of the manual's page for Kubernetes. The first block has the index 0.
 func (k *kubernetes) code(heading string, block int) string {
@@ -34,12 +37,23 @@ func (k *kubernetes) follow(script string) string {
 	return out
 }
 
+// refuse runs a script that must fail, and leave the servers running.
+func (k *kubernetes) refuse(script string) {
+	k.t.Helper()
+
+	before := maps.Clone(k.running)
+	if out, ok := k.enter(script); ok || !maps.Equal(k.running, before) {
+		k.t.Fatalf("these commands have succeeded, or replaced a pod:\n%s\n%s", script, out)
+	}
+}
+
 // stopOldCluster takes step 1 of a restore. It then tries to start the servers although the new cluster has no source,
 // which must leave the old data in place.
 func (k *kubernetes) stopOldCluster(prematureStart string) {
 	k.t.Helper()
 
-	k.follow(k.code("1. Stop the old cluster and its clients", 0))
+	k.follow(k.code(stepOne, 0))
+	k.follow(k.code(stepOne, 1))
 	before := k.directories("data.*")
 	if out, ok := k.enter(prematureStart); ok || len(k.running) > 0 || k.directories("data.*") != before {
 		k.t.Fatalf("the data was moved aside, or the servers have started:\n%s", out)
@@ -124,13 +138,17 @@ func TestPodRestores(t *testing.T) {
 		k.follow(k.code("Repeating the lost changes", 0))
 		k.follow(k.code("3. Advance and resume the sequences", 0))
 		last = k.nextvalAfter(last)
+
+		k.refuse(start)
+		k.follow(k.code("3. Advance and resume the sequences", 0))
+		last = k.nextvalAfter(last)
 	}
 }
 
 // TestPodArchive follows the manual to attach an archive, to rehearse a restore from it, and to restore it.
 func TestPodArchive(t *testing.T) {
 	k := newKubernetes(t)
-	k.follow(strings.Replace(k.code("Attaching an archive", 0), "PASSWORD@HOST", "secret@"+k.postgres(), 1))
+	k.follow(strings.NewReplacer("PASSWORD", "secret", "HOST", k.postgres()).Replace(k.code("Attaching an archive", 0)))
 	k.follow(k.code("Updating", 0))
 	sqltest.Eventually(t, "the archive is attached", func() bool {
 		return strings.Contains(k.follow(k.code("Attaching an archive", 1)), " attached")
@@ -145,20 +163,28 @@ func TestPodArchive(t *testing.T) {
 	k.stopOldCluster(k.code(heading, 0)) // The manifest has no archive.
 	k.follow("mv attached.yaml seqd.yaml")
 
-	const secret = "seqd-archive/url"
-	url := k.literals[secret]
-	k.literals[secret] = strings.Replace(url, "secret", "wrong", 1)
+	changePassword := k.code("Attaching an archive", 2)
+	k.follow(strings.Replace(changePassword, "PASSWORD", "wrong", 1))
 	k.stopOldCluster(k.code(heading, 0)) // The archive cannot be read.
-	k.literals[secret] = url
+	k.follow(strings.Replace(changePassword, "PASSWORD", "secret", 1))
 
+	k.follow("kubectl set env statefulset/seqd SEQD_ARCHIVE_COMPLETE=earlier") // This would hide the ID.
 	k.stopOldCluster(k.code("Starting the servers", 0))
 	k.follow(k.code(heading, 0))
 	id := k.awaitRestoreHint(k.code(heading, 1))
-	k.follow(strings.Replace(k.code(heading, 2), "=ID", "="+id, 1))
+	k.refuse(strings.Replace(k.code(heading, 2), "=ID", "="+id[:len(id)-1], 1))
+
+	restore := strings.NewReplacer("=ID", "="+id, "COMPLETE-", `COMPLETE="$id"`).Replace(k.code(heading, 2))
+	k.follow(restore)
+	k.awaitReady()
+	k.refuse(restore)
+
+	k.follow(k.code(heading, 3))
 	k.nextvalAfter(10_000_000) // A restore skips the margin.
 
-	if env := k.running["seqd-0"].env; slices.Contains(env, "SEQD_ARCHIVE_RESTORE="+id) {
-		t.Errorf("the pods could restore the archive again: %v", env)
+	isLeftover := func(v string) bool { return strings.HasPrefix(v, "SEQD_ARCHIVE_") }
+	if env := k.running["seqd-0"].env; slices.ContainsFunc(env, isLeftover) {
+		t.Errorf("a setting of the restore is left: %v", env)
 	}
 }
 

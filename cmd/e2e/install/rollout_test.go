@@ -2,12 +2,16 @@ package install
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
 )
 
-// TestPodRollout follows the manual's procedures for updating the pods. They must keep a quorum even if seqd-0 is down.
+// swapPods exchanges the names of two pods in a script, as the manual tells its reader to.
+func swapPods(script, a, b string) string { return strings.NewReplacer(a, b, b, a).Replace(script) }
+
+// TestPodRollout follows the manual's procedures for updating the pods. They must keep a quorum even if a pod is down.
 func TestPodRollout(t *testing.T) {
 	p := newKubernetes(t)
 	if spec := p.set.Spec; spec.PodManagementPolicy != "Parallel" || spec.UpdateStrategy != nil {
@@ -16,19 +20,23 @@ func TestPodRollout(t *testing.T) {
 
 	procedures := manual.Code(t, kubernetesPage, "Updating")
 	for i, step := range []struct {
-		name, script              string
-		down, updates, lostQuorum bool
+		name, script, down  string
+		updates, lostQuorum bool
 	}{
 		{name: "all pods are ready", script: procedures[0], updates: true},
 		{name: "a restart", script: procedures[1], updates: true},
-		{name: "a pod is down", script: procedures[0], down: true},
-		{name: "a restart while a pod is down", script: procedures[1], down: true},
-		{name: "the change repairs a pod", script: procedures[2], down: true, updates: true},
+		{name: "a pod is down", script: procedures[0], down: "seqd-0"},
+		{name: "a restart while a pod is down", script: procedures[1], down: "seqd-0"},
+		{name: "the wrong pod is named", script: procedures[2], down: "seqd-0"},
+		{name: "the change repairs a pod", script: swapPods(procedures[2], "seqd-0", "seqd-2"),
+			down: "seqd-0", updates: true},
+		{name: "a rollout has stopped", script: procedures[2], down: "seqd-2", updates: true},
+		{name: "the repair is repeated", script: procedures[2], updates: true},
 		{name: "no procedure", script: "kubectl apply -f seqd.yaml",
-			down: true, updates: true, lostQuorum: true},
+			down: "seqd-0", updates: true, lostQuorum: true},
 	} {
-		if step.down && p.running["seqd-0"] != nil {
-			p.stop("seqd-0")
+		if p.running[step.down] != nil {
+			p.stop(step.down)
 		}
 
 		before := p.revision
