@@ -30,11 +30,11 @@ var margins = []string{"", "3000", "0", "100"}
 // archive is the state of a world that has an archive.
 type archive struct {
 	url, margin string
-	restore     string // The last ID for --archive-restore. It stays among the flags, as it would in a manifest.
-	complete    string // The last ID for --archive-complete, which stays too.
-	lossless    bool   // The next restore needs that flag.
-	down        bool   // PostgreSQL is not running.
-	databases   []string
+	restore     string   // The last ID for --archive-restore. It stays among the flags, as it would in a manifest.
+	complete    string   // The last ID for --archive-complete, which stays too.
+	lossless    bool     // The next restore needs that flag.
+	down        bool     // PostgreSQL is not running.
+	databases   []string // The last one has the current archive.
 	counters    []counter
 }
 
@@ -55,7 +55,6 @@ func (w *world) startWithArchive() {
 		w.spares = w.spares[:1]
 	}
 
-	w.writeFile("deploy.sql", createStatement.ReplaceAllString(migration(w.has), "$0 IF NOT EXISTS"))
 	attachLater := w.seed%3 == 0
 	if !attachLater {
 		w.createArchive()
@@ -72,16 +71,24 @@ var createStatement = regexp.MustCompile(`CREATE (EXTENSION|SCHEMA|TABLE|(UNLOGG
 
 // createArchive creates a database in PostgreSQL, which the nodes use from their next start.
 func (w *world) createArchive() {
+	w.archive.databases = append(w.archive.databases, w.createInPostgres())
+	w.setURL(w.hosts()...)
+}
+
+// createInPostgres creates an empty database, and returns its name.
+func (w *world) createInPostgres() string {
 	name := w.newName(fmt.Sprintf("archive%d_", w.seed))
 	w.mustCommand(subject{}, "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "CREATE DATABASE "+name)
-	w.archive.databases = append(w.archive.databases, name)
-	w.setURL(w.hosts()...)
+	return name
 }
 
 // setURL lists the given hosts in the URL that the nodes use from their next start.
 func (w *world) setURL(hosts ...string) {
-	w.archive.url = fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", strings.Join(hosts, ","),
-		w.archive.databases[len(w.archive.databases)-1])
+	w.archive.url = archiveURL(hosts, w.archive.databases[len(w.archive.databases)-1])
+}
+
+func archiveURL(hosts []string, database string) string {
+	return fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", strings.Join(hosts, ","), database)
 }
 
 // dropArchives leaves PostgreSQL running and empty for the next world.

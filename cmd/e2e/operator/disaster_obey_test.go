@@ -35,8 +35,10 @@ var rules = []rule{
 	{"start nodes", `is down|nodes that are down|nothing listens`,
 		func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
 	{"replace lost nodes", `lost their data` + linkToTable, (*disaster).mostAreLost, (*disaster).followTable},
-	{"start after a total loss", `nothing listens`, func(d *disaster) bool { return len(d.remaining()) == 0 },
-		(*disaster).followTable},
+	{"start after a total loss", `nothing listens`, (*disaster).allAreLost, (*disaster).followTable},
+	// This message's last remedy is a new cluster, which the operator never wants.
+	{"replace lost data", `forbids a new cluster.*If it is lost` + linkToTable,
+		(*disaster).allAreLost, (*disaster).followTable},
 	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
 }
 
@@ -113,6 +115,8 @@ func (d *disaster) applyRule() {
 }
 
 func (d *disaster) mostAreLost() bool { return len(d.missing) > len(d.nodes)/2 }
+
+func (d *disaster) allAreLost() bool { return len(d.remaining()) == 0 }
 
 // remaining returns the nodes that have data.
 func (d *disaster) remaining() []*node {

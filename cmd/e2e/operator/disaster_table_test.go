@@ -76,6 +76,8 @@ func (d *disaster) followTable([]string) {
 		d.emptyAll() // The empty nodes then report the ID for that flag.
 	case slices.Contains(words, "restore"):
 		n := pick(d.world, d.nodes)
+		d.stopEverything()
+		d.loseDisks(n) // A node that has waited for data has created its directory.
 		d.found(n, append(words, backupFile, "--node-id", n.name))
 	default:
 		n := pick(d.world, remaining)

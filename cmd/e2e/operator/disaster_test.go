@@ -23,6 +23,7 @@ const (
 	lags         nodeFault = "lags" // It stops some time before the disaster, and stays down.
 	reverted     nodeFault = "is reverted"
 	lost         nodeFault = "is lost"
+	wiped        nodeFault = "boots with an empty disk" // It needs --existing-cluster.
 )
 
 // postgresFault is what a disaster does to the archive's server.
@@ -46,13 +47,14 @@ type plan struct {
 	needs    string        // An action that the operator must take. Without it, seqd has not noticed the disaster.
 }
 
-// aimedPlans are the disasters after which an earlier release had no hold, or named the wrong command. Every run begins
-// with them.
+// aimedPlans are the disasters after which an earlier release had no hold, named the wrong command, or created an empty
+// cluster. Every run begins with them.
 var aimedPlans = []plan{
 	{"lost-commits", []nodeFault{lags, reverted, reverted}, "", "seqd cluster recover --hold --merge"},
 	{"site-snapshot", []nodeFault{reverted}, setBackAlone, "restore the archive"},
 	{"hasty-detach", []nodeFault{reverted}, abandoned, "seqd cluster recover --hold"},
 	{"lost-quorum", []nodeFault{keepsRunning, lost, lost}, undisturbed, "--archive-restore"},
+	{"empty-disks", []nodeFault{wiped, wiped, wiped}, "", "seqd restore --hold"},
 }
 
 func (w *world) randomPlan() plan {
@@ -60,8 +62,14 @@ func (w *world) randomPlan() plan {
 		name:  "random",
 		nodes: make([]nodeFault, pick(w, []int{1, clusterSize, clusterSize, clusterSize, clusterSize})),
 	}
+
+	loss := lost
+	if w.usesExistingCluster() {
+		loss = wiped
+	}
+
 	for i := range p.nodes {
-		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, lost, lost})
+		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, loss, loss})
 	}
 
 	if w.archived {
@@ -73,8 +81,11 @@ func (w *world) randomPlan() plan {
 	return p
 }
 
+func (p plan) needsExistingCluster() bool { return slices.Contains(p.nodes, wiped) }
+
 // exception returns the manual's exception that lets the old history repeat IDs, or "". Each begins with the start of a
-// reverted node, and ends when the operator stops the cluster for the restore procedure. Nothing excuses a new history.
+// reverted node, and ends when the operator stops the cluster for the restore procedure. Nothing excuses a new history,
+// not even if all nodes have booted with empty disks.
 func (p plan) exception() string {
 	switch {
 	case !slices.Contains(p.nodes, reverted):
@@ -83,7 +94,7 @@ func (p plan) exception() string {
 		return "A node forgets values that it has returned"
 	case p.postgres == staysDown || p.postgres == abandoned:
 		return "You start a reverted node while PostgreSQL is down"
-	case !slices.ContainsFunc(p.nodes, func(f nodeFault) bool { return f != reverted && f != lost }):
+	case !slices.ContainsFunc(p.nodes, func(f nodeFault) bool { return f != reverted && f != lost && f != wiped }):
 		return "" // The archive has later changes than every snapshot, so it must fence the cluster.
 	case p.postgres == setBack || p.postgres == setBackAlone || p.postgres == failsOver:
 		return "You revert seqd to a snapshot, and the archive lacks all later changes"
@@ -98,7 +109,7 @@ type disaster struct {
 	plan     plan
 	app      *application
 	shop     *pgserver.Server // Holds the application's tables. No disaster strikes it.
-	missing  []*node          // The machines that have lost their disks, and have not been started since.
+	missing  []*node          // The machines that have lost their data, until the operator starts a new cluster.
 	founded  bool             // A restore or a recovery has succeeded.
 	actions  []string         // The names of the rules that the operator has applied, and the table's commands.
 	detached bool             // The cluster has been detached, and has no new archive yet.
@@ -128,7 +139,8 @@ func (r *run) runDisasters(t *testing.T) {
 
 	r.began = time.Now()
 	for _, p := range aimedPlans {
-		if r.archived == (p.postgres != "") {
+		supported := r.has.existingCluster || !p.needsExistingCluster()
+		if supported && r.archived == (p.postgres != "") {
 			suffer(r.firstSeed, p.name, func(*world) plan { return p })
 		}
 	}
@@ -164,6 +176,7 @@ func newDisaster(t *testing.T, r *run, seed uint64, shop *pgserver.Server, choos
 
 	w.start(w.nodes...)
 	w.awaitVoters()
+	w.setExistingCluster(w.usesExistingCluster() || d.plan.needsExistingCluster())
 	d.app = startApplication(t.Context(), w.nodes, seed)
 	return d
 }
@@ -270,9 +283,9 @@ func (d *disaster) withFault(faults ...nodeFault) (nodes []*node) {
 
 // strike carries out the plan. Machines that still have a disk boot, and start seqd without waiting for the operator.
 func (d *disaster) strike() {
-	d.kill(d.withFault(reboots, reverted, lost)...)
+	d.kill(d.withFault(reboots, reverted, lost, wiped)...)
 	d.revertDisks(d.withFault(reverted)...)
-	d.missing = d.withFault(lost)
+	d.missing = d.withFault(lost, wiped)
 	d.loseDisks(d.missing...)
 
 	switch primary := d.postgres; d.plan.postgres {
@@ -295,7 +308,7 @@ func (d *disaster) strike() {
 	}
 
 	d.app.excused.Store(d.plan.exception() != "")
-	for _, n := range d.withFault(reboots, reverted) {
+	for _, n := range d.withFault(reboots, reverted, wiped) {
 		d.launch(n, d.clusterFlags(n)...)
 	}
 

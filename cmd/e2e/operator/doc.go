@@ -25,6 +25,16 @@
 // During a hold, no sequence may serve until seqd advance has resumed it. With --check, that command must report no
 // sequence of a healthy cluster, and must report the keys that a restore has lost.
 //
+// # Mistakes
+//
+// In four of seven worlds, the nodes get --existing-cluster after their first start. Every world ends with mistakes, for
+// which at least one node has that setting. All nodes lose their data and start again, but the operator has skipped the
+// restore, or the nodes have no archive or the wrong one. One machine may have the blank cluster that the package
+// starts. Every node must wait, say why, and reject the application's migration. The correct restore must then work.
+//
+// Another mistake leaves --archive-complete behind. A node with data must start and warn once, and an empty node must
+// show no ID to restore. With a release that lacks --existing-cluster, the test omits all of this.
+//
 // # With an archive
 //
 // In TestOperatorWithArchive, the cluster has an archive in PostgreSQL, and the steps lose or revert its disks while
@@ -45,10 +55,11 @@
 //
 // TestDisasters checks the messages that lead out of a disaster. Each of its worlds suffers one: every node keeps
 // running, reboots, lags, is reverted or is lost, and the archive's PostgreSQL restarts, stays down, is reverted or
-// fails over. Sometimes the cluster is detached in haste. The operator then does only what seqd health and the commands
-// print, and what the manual's table of sources says, while most clients ignore the order to stop. Every world must end
-// healthy. An ID may repeat only under an exception of the manual (plan.exception), and never after the operator has
-// begun the restore procedure.
+// fails over. Sometimes the cluster is detached in haste. With --existing-cluster, a node that has lost its data boots
+// at once, and otherwise it stays down. The operator then does only what seqd health and the commands print, and what
+// the manual's table of sources says, while most clients ignore the order to stop. Every world must end healthy. An ID
+// may repeat only under an exception of the manual for reverted nodes (plan.exception), and never after the operator
+// has begun the restore procedure.
 //
 // # Running the test
 //

@@ -19,6 +19,7 @@ import (
 // because the operator chooses the flags, and because some nodes are right not to start.
 type node struct {
 	name, port, peer string
+	existingCluster  bool // The node gets --existing-cluster from its next start.
 
 	process *proc.Process // Nil while the node is down.
 	ready   <-chan string
@@ -54,10 +55,30 @@ func (w *world) others(n *node) []*node {
 	return slices.DeleteFunc(slices.Clone(w.nodes), func(other *node) bool { return other == n })
 }
 
-// clusterFlags returns the flags with which a node finds the cluster.
-func (w *world) clusterFlags(n *node) []string {
+// usesExistingCluster reports whether the operator sets --existing-cluster after the first start. The other worlds
+// check the guards that the setting would hide. The modulus differs from those of startWithArchive, so that all
+// combinations occur.
+func (w *world) usesExistingCluster() bool { return w.has.existingCluster && w.seed%7 < 4 }
+
+// setExistingCluster adds --existing-cluster to the flags of all nodes, or removes it.
+func (w *world) setExistingCluster(set bool) {
+	for _, n := range slices.Concat(w.nodes, w.spares) {
+		n.existingCluster = set
+	}
+}
+
+func (n *node) existingClusterFlag() []string {
+	return flagsIf(n.existingCluster, "--existing-cluster")
+}
+
+// clusterFlags returns the usual flags of a node.
+func (w *world) clusterFlags(n *node) []string { return append(w.archive.flags(), w.joinFlags(n)...) }
+
+// joinFlags returns the flags with which a node finds the cluster.
+func (w *world) joinFlags(n *node) []string {
+	flags := append(n.existingClusterFlag(), "--cluster-listen", n.peer)
 	if w.standalone() {
-		return append(w.archive.flags(), "--cluster-listen", n.peer)
+		return flags
 	}
 
 	var peers []string
@@ -65,16 +86,19 @@ func (w *world) clusterFlags(n *node) []string {
 		peers = append(peers, member.peer)
 	}
 
-	return append(w.archive.flags(),
-		"--cluster-listen", n.peer, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize),
-	)
+	return append(flags, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize))
 }
 
 // launch starts the process of a node, and does not wait for it.
 func (w *world) launch(n *node, flags ...string) {
+	application := []string{"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql"}
+	w.launchBlank(n, append(application, flags...)...)
+}
+
+// launchBlank is launch without the application's database and scripts.
+func (w *world) launchBlank(n *node, flags ...string) {
 	words := append([]string{
 		"seqd", "--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port,
-		"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql",
 	}, flags...)
 
 	w.script.add(subject{}, "%s >>%s.log 2>&1 & %[2]s=$!", shellWords(words...), n.name)

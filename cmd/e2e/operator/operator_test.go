@@ -50,10 +50,11 @@ func (r *run) isOver(seed uint64) bool {
 
 // features lists what the binary under test supports, so that the test also runs against earlier releases.
 type features struct {
-	optionSyntax  bool // CREATE SEQUENCE … WITH, and ALTER SEQUENCE … SET and RESET.
-	suspension    bool // seqd.suspended_sequences and seqd.resume.
-	recoverDryRun bool
-	advance       bool // seqd advance.
+	optionSyntax    bool // CREATE SEQUENCE … WITH, and ALTER SEQUENCE … SET and RESET.
+	suspension      bool // seqd.suspended_sequences and seqd.resume.
+	recoverDryRun   bool
+	advance         bool // seqd advance.
+	existingCluster bool // --existing-cluster. The same release began to tolerate a leftover --archive-complete.
 }
 
 func TestOperator(t *testing.T)            { newRun(t, false).runWorlds(t) }
@@ -104,7 +105,7 @@ func newRun(t *testing.T, archived bool) *run {
 
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {
 		return !r.selected.MatchString(s.name) || (s.needsAdvance && !r.has.advance) ||
-			(s.optional && r.short() && r.selected.String() == "")
+			(s.mistake && !r.has.existingCluster) || (s.optional && r.short() && r.selected.String() == "")
 	})
 	if len(r.deck) == 0 {
 		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names",
@@ -159,9 +160,10 @@ func detectFeatures(t *testing.T, port int) features {
 	}
 
 	return features{
-		optionSyntax:  accepts("CREATE SEQUENCE probe WITH (audit = blocks)"),
-		suspension:    accepts("SELECT * FROM seqd.suspended_sequences"),
-		recoverDryRun: strings.Contains(seqdserver.RunForTest(t, "cluster", "recover", "--help"), "--dry-run"),
-		advance:       strings.Contains(seqdserver.RunForTest(t, "--help"), "\n  advance "),
+		optionSyntax:    accepts("CREATE SEQUENCE probe WITH (audit = blocks)"),
+		suspension:      accepts("SELECT * FROM seqd.suspended_sequences"),
+		recoverDryRun:   strings.Contains(seqdserver.RunForTest(t, "cluster", "recover", "--help"), "--dry-run"),
+		advance:         strings.Contains(seqdserver.RunForTest(t, "--help"), "\n  advance "),
+		existingCluster: strings.Contains(seqdserver.RunForTest(t, "serve", "--help"), "--existing-cluster"),
 	}
 }

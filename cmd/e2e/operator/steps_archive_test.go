@@ -35,6 +35,10 @@ var archiveSteps = []step{
 	{name: "outage", take: loaded((*world).surviveOutage)},
 	{name: "replace-paused", take: (*world).replacePaused},
 	{name: "rehearse", take: loaded((*world).rehearse)},
+
+	{name: "forget-archive", take: loaded((*world).forgetArchive, (*world).restoreArchive), mistake: true},
+	{name: "wrong-archive", take: loaded((*world).nameWrongArchive, (*world).restoreArchive), mistake: true},
+	{name: "leftover-complete", take: loaded((*world).leaveArchiveComplete, (*world).restoreArchive), mistake: true},
 }
 
 const shortSteps = 3

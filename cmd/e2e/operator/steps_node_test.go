@@ -68,7 +68,8 @@ func (w *world) rejoin(n *node) {
 const strayWait = 3 * time.Second
 
 // emptyNodeWithoutJoin starts a node on an empty directory without --join, as the first node of a cluster is often
-// started. The application calls it as soon as it can. The operator then notices the mistake and corrects it.
+// started. It lacks --existing-cluster too. The application calls it as soon as it can. The operator then notices the
+// mistake and corrects it.
 func (w *world) emptyNodeWithoutJoin() {
 	w.awaitVoters()
 	n := w.runningNode()

@@ -70,7 +70,7 @@ func (w *world) expectSuspendedKeys() {
 
 // checkAndReopen finishes a restore or a recovery without a hold, from the first start of the node.
 func (w *world) checkAndReopen(n *node) {
-	w.launch(n, "--cluster-listen", "off")
+	w.launch(n, append(n.existingClusterFlag(), "--cluster-listen", "off")...)
 	w.mustBecomeReady(n)
 	keysFirst := w.oneIn(2) // An operator can forget the keys, which must then fail.
 	for _, db := range w.databases {

@@ -17,6 +17,9 @@ type step struct {
 	needsAdvance bool
 	// optional is true if a short run omits the step, unless STEPS selects it.
 	optional bool
+	// mistake is true if a binary without --existing-cluster omits the step. Such steps come last, so that a seed makes
+	// the same choices in the other steps with every binary.
+	mistake bool
 }
 
 var steps = []step{
@@ -57,17 +60,35 @@ var steps = []step{
 	{name: "kill", take: func(w *world) { w.interrupt(w.kill) }},
 	{name: "empty-node", take: (*world).emptyNode, needsCluster: true},
 	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin},
+
+	{name: "skip-restore", take: (*world).skipRestore, mistake: true},
 }
 
 // minSteps is the least number of steps in a world. If fewer are selected, they are repeated.
 const minSteps = 8
 
-// live takes the selected steps in random order. A short run omits a copy if an earlier one had the same aspect.
-func (w *world) live() {
-	deck := slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck))
-	rand.New(rand.NewPCG(w.seed, 0)).Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+// shuffledDeck returns the selected steps in random order, with the mistakes at the end.
+func (w *world) shuffledDeck() []step {
+	var ordinary, mistakes []step
+	for _, s := range slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck)) {
+		if s.mistake {
+			mistakes = append(mistakes, s)
+		} else {
+			ordinary = append(ordinary, s)
+		}
+	}
 
-	for _, s := range deck {
+	random := rand.New(rand.NewPCG(w.seed, 0))
+	for _, deck := range [][]step{ordinary, mistakes} {
+		random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	}
+
+	return append(ordinary, mistakes...)
+}
+
+// live takes the selected steps. A short run omits a copy if an earlier one had the same aspect.
+func (w *world) live() {
+	for _, s := range w.shuffledDeck() {
 		if w.isOver(w.seed) {
 			return
 		}
