@@ -73,3 +73,20 @@ func TestLeftoverRestoreSettingsWarnOnce(t *testing.T) {
 		other.start()
 	})
 }
+
+// The package has started a blank cluster, and the operator has forgotten to remove it before the restore.
+func TestPendingRestoreIsNoLeftover(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		store := usedStore(t, x)
+		m := x.ranAlone(false)
+		log := &logBuffer{}
+		m.config.Logger = log.logger()
+		m.config.Archive = archive.Options{Store: store, Restore: archivedID(t, store)}
+		m.config.Join = []string{m.addr}
+		must(t, m.open(time.Minute))
+
+		if strings.Contains(log.String(), "finished restore") {
+			t.Errorf("a false alarm:\n%s", log)
+		}
+	})
+}

@@ -14,14 +14,14 @@ import (
 // states that they are not. An empty node with that setting then waits, and so do the other empty nodes that list it in
 // Config.Join. They can still join a cluster or restore an archive, because neither starts from nothing.
 //
-// Invariant: founding.try is the only way to a new cluster, and it checks the node's own setting. Node.checkObjection
-// checks those of the others just before.
+// Invariant: an empty node that joins no cluster starts Raft only after founding.try has succeeded, which checks the
+// node's own setting. Node.checkObjection checks those of the others just before.
 
 // needsData reports whether this node's own settings forbid a cluster that starts from nothing.
 func (c *Config) needsData() bool { return c.ExistingCluster && !c.restores() }
 
-// explainExisting returns an error if Config.ExistingCluster, here or on another node, is why this node waits. It is
-// not while a cluster is running that this node may yet join.
+// explainExisting returns an error if Config.ExistingCluster, here or on another node, is why this node waits. If a
+// member of a cluster has answered, this node is waiting to join that cluster instead, and the result is nil.
 func (f *founding) explainExisting() error {
 	n := f.n
 	isMember := func(a answer) bool { return len(a.status.Nodes) > 0 }
@@ -81,12 +81,8 @@ func (n *Node) emptyAdvice() string {
 }
 
 // countsAsEmpty reports whether this node's cluster is only the result of starting a new installation, as the package
-// does. Other nodes that joined it would start from nothing. The node must be choosing its cluster.
+// does. Other nodes that joined it would start from nothing. The node must be ready.
 func (n *Node) countsAsEmpty() bool {
-	if n.guard.Differs(n.identity.Node) { // Such a node may not have applied its log, and so only look blank.
-		return false
-	}
-
 	restored := n.store.Dir.Restored() || n.fsm.Archive().Restored != 0
-	return !restored && !n.hadOthers() && n.Blank()
+	return !restored && !n.hadOthers() && n.Unused()
 }

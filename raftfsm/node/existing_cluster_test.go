@@ -218,6 +218,42 @@ func TestExistingClusterKeepsAndJoinsClusters(t *testing.T) {
 	}
 }
 
+// The only server that a removed node knows can be another one. Its state is empty until a leader makes it apply its log.
+func TestRemovedNodeDoesNotCountAsEmpty(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(2)
+		leader, removed := x.nodes[0], x.nodes[1]
+		create(t, leader.node.Load(), "s", nil)
+		id := removed.id()
+
+		must(t, leader.node.Load().Admin().Remove(t.Context(), removed.name))
+		eventually(t, "the node has stored its removal", func() bool { return len(removed.node.Load().servers()) == 1 })
+		removed.stop(true)
+		leader.stop(true)
+
+		removed.config.ExistingCluster = true
+		if err := removed.open(time.Minute); err != nil || removed.id() != id {
+			t.Errorf("the node has discarded the last copy of the data: %v", err)
+		}
+	})
+}
+
+// The archive's objection lets the node choose its cluster before it has served.
+func TestNodeWithTheWrongArchiveDoesNotCountAsEmpty(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		store := usedStore(t, x)
+		m := x.ranAlone(true)
+		m.config.Archive.Store = store
+		m.config.Join = []string{m.addr}
+		m.config.ExistingCluster = true
+
+		must(t, m.open(time.Minute))
+		if m.node.Load().Blank() {
+			t.Error("the node has lost its sequence")
+		}
+	})
+}
+
 func TestExistingClusterRestoresAnArchive(t *testing.T) {
 	for _, lastRestores := range []bool{true, false} {
 		inVirtualTime(t, Config{ExistingCluster: true}, func(t *testing.T, x *testCluster) {

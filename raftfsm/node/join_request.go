@@ -69,8 +69,9 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	return reply, nil
 }
 
-// Unused reports whether the node is standalone and holds no data, so that storage.Forget would lose nothing.
-func (n *Node) Unused() bool { return len(n.servers()) == 1 && n.Blank() }
+// Unused reports whether the node is standalone and holds no data, so that storage.Forget would lose nothing. The node
+// must be ready. It has then applied its whole log, unless it has other members or its state differs.
+func (n *Node) Unused() bool { return n.onlyMember() && !n.guard.Differs(n.identity.Node) && n.Blank() }
 
 // Blank reports whether the node's state is identical to that of a newly created cluster, in any locale.
 func (n *Node) Blank() bool {

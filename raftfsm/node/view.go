@@ -44,6 +44,9 @@ func (n *Node) onlyVoter() bool {
 	return n.startup.isAdmitted() && onlyVoter(n.servers(), n.identity.Node)
 }
 
+// onlyMember reports whether this node is the cluster's only member. A removed node can also know just one member.
+func (n *Node) onlyMember() bool { return len(n.servers()) == 1 && n.onlyVoter() }
+
 func onlyVoter(servers []raft.Server, node string) bool {
 	voters := 0
 	for _, s := range servers {
