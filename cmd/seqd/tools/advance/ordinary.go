@@ -57,7 +57,7 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 	j.before = stored.seqd
 	j.goal = stored.furthest
 	j.Count = stored.count
-	j.age = age{mayBeNewer: j.Status == Ahead, unknown: j.goal != nil}
+	j.noteAge()
 
 	j.Status = OK
 	j.Found = "no IDs"

@@ -72,6 +72,16 @@ func (j *rowsJob) noteAge(c *comparison) {
 	}
 }
 
+// noteAge sets the age from the furthest stored ID. A counter that equals it may have received it from an earlier run.
+func (j *ordinaryJob) noteAge() {
+	if j.goal == nil {
+		return
+	}
+
+	isPast := isAhead(j.sequence.Params, after(j.goal.position), j.before.LastValue)
+	j.age = age{mayBeNewer: !isPast, unknown: isPast}
+}
+
 // warnIfOutdated is called once all jobs have read their IDs.
 func (r *Report) warnIfOutdated() {
 	mayBeNewer := func(result *Result) bool { return result.age.mayBeNewer || result.failed() }

@@ -41,12 +41,13 @@ func (l *fixture) wantOutdated(r *Report, want bool) {
 // TestOutdatedCopy expects the same from a dry run, from a run, and from a second run that resumes.
 func TestOutdatedCopy(t *testing.T) {
 	older := keyed("a", "('x', 5), ('y', 10)")
+	muchOlder := keyed("a", "('x', 5), ('y', 8)")
 
 	for name, c := range map[string]struct {
 		entries string
 		warns   bool
 	}{
-		"most keys, and an estimate":    {keyed("a", "('x', 5), ('y', 8)") + plain("p", "SELECT 5"), true},
+		"most keys, and an estimate":    {muchOlder + plain("p", "SELECT 5"), true},
 		"last numbers, and an estimate": {keyed("a", "('x', 9), ('y', 9)") + plain("p", "SELECT 5"), false},
 		"older key":                     {older, true},
 		"descending":                    {keyed("down", "('x', -9)"), true},
@@ -64,7 +65,7 @@ func TestOutdatedCopy(t *testing.T) {
 		"newer in another entry":   {older + keyed("b", "('x', 11)"), false},
 		"newer document":           {older + documents("d", "VALUES ('r1', 1), ('r2', 2), ('r3', 3)"), false},
 		"newer row":                {older + row(11), false},
-		"newer ordinary ID":        {older + plain("p", "SELECT 5001"), false},
+		"newer ordinary ID":        {muchOlder + plain("p", "SELECT 5001"), false},
 		"ID before an estimate":    {older + plain("p", "SELECT 4000"), false},
 		"only an estimate is past": {plain("p", "SELECT 5"), false},
 	} {
