@@ -16,9 +16,9 @@ const defaultDataDir = "./seqd-data"
 
 // dataDir returns the directory that the key "data-dir" selects. The key must have a scalar value.
 //
-// The name is text. However, releases up to 1.0.0 converted it as a YAML value, so that 007 became 7, and an empty
-// value became <nil>. A node must keep its data, so the converted name wins if it holds any. If the written name holds
-// data too, the function also returns a warning.
+// The name is text. However, releases up to 1.0.0 converted it as a YAML value, so that 007 became 7, and in 0.1.0 an
+// empty value became <nil>. A node must keep its data, so the converted name wins if it holds any. If the written name
+// holds data too, the function also returns a warning.
 func (f *file) dataDir() (string, []Warning) {
 	node := f.values["data-dir"]
 	holds := func(name string) bool { return mayHoldData(inDir(f.workingDir, name)) }
