@@ -21,11 +21,11 @@ import (
 func (c *Config) needsData() bool { return c.ExistingCluster && !c.restores() }
 
 // explainExisting returns an error if Config.ExistingCluster, here or on another node, is why this node waits. If a
-// member of a cluster has answered, this node is waiting to join that cluster instead, and the result is nil.
+// cluster with a leader has answered, this node is waiting to join that cluster instead, and the result is nil.
 func (f *founding) explainExisting() error {
 	n := f.n
-	isMember := func(a answer) bool { return len(a.status.Nodes) > 0 }
-	if slices.ContainsFunc(f.answers, isMember) {
+	hasLeader := func(a answer) bool { return a.status.Leader != "" }
+	if slices.ContainsFunc(f.answers, hasLeader) {
 		return nil
 	}
 	if n.config.needsData() {
@@ -85,4 +85,15 @@ func (n *Node) emptyAdvice() string {
 func (n *Node) countsAsEmpty() bool {
 	restored := n.store.Dir.Restored() || n.fsm.Archive().Restored != 0
 	return !restored && !n.hadOthers() && n.Unused()
+}
+
+// warnIfEmpty warns if a standalone node that counts as empty has started despite Config.ExistingCluster. It may have
+// found the package's directory under a missing volume. It cannot wait, because a new installation looks the same.
+func (n *Node) warnIfEmpty() {
+	if n.config.ExistingCluster && n.countsAsEmpty() {
+		n.config.Logger.Warn("--existing-cluster is set, but nothing has been created in this cluster yet",
+			"data_dir", n.config.DataDir,
+			"effect", "if it has taken the place of another cluster, its sequences will repeat values",
+			"remedy", "if you expected data, stop the server, move this directory aside, and mount or restore the real one")
+	}
 }

@@ -114,6 +114,46 @@ func TestExistingClusterStandalone(t *testing.T) {
 	})
 }
 
+func TestBlankStandaloneNodeWarns(t *testing.T) {
+	for name, c := range map[string]struct{ existing, objects, restored, warns bool }{
+		"blank":              {existing: true, warns: true},
+		"without the flag":   {},
+		"with a sequence":    {existing: true, objects: true},
+		"restored and blank": {existing: true, restored: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+				m := x.ranAlone(c.objects)
+				if c.restored {
+					m.markRestored()
+				}
+
+				log := &logBuffer{}
+				m.config.Logger = log.logger()
+				m.config.ExistingCluster = c.existing
+				m.start()
+
+				if strings.Contains(log.String(), "nothing has been created") != c.warns {
+					t.Errorf("want warning=%t:\n%s", c.warns, log)
+				}
+			})
+		})
+	}
+}
+
+func TestEmptyNodesExplainALostQuorum(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		x.sameFlags()
+		for _, m := range x.nodes[1:] {
+			m.empty()
+			m.config.ExistingCluster = true
+		}
+
+		x.wantWaiting(always("#restore-procedure"), x.nodes[1:]...)
+	})
+}
+
 // It must not matter which node has the setting, or whether a package has already started a blank cluster on any.
 func TestOneNodeForbidsANewCluster(t *testing.T) {
 	for name, c := range map[string]struct{ existing, blank string }{
