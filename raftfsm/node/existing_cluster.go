@@ -21,11 +21,11 @@ import (
 func (c *Config) needsData() bool { return c.ExistingCluster && !c.restores() }
 
 // explainExisting returns an error if Config.ExistingCluster, here or on another node, is why this node waits. If a
-// cluster with a leader has answered, this node is waiting to join that cluster instead, and the result is nil.
+// cluster has called it or has a leader, this node is waiting to join that cluster instead, and the result is nil.
 func (f *founding) explainExisting() error {
 	n := f.n
 	hasLeader := func(a answer) bool { return a.status.Leader != "" }
-	if slices.ContainsFunc(f.answers, hasLeader) {
+	if n.waitsToRejoin() || slices.ContainsFunc(f.answers, hasLeader) {
 		return nil
 	}
 	if n.config.needsData() {
@@ -39,6 +39,9 @@ func (f *founding) explainExisting() error {
 
 	return err
 }
+
+// waitsToRejoin reports whether errCannotRejoin is why this empty node waits.
+func (n *Node) waitsToRejoin() bool { return len(n.config.Join) > 0 && n.isClaimed() }
 
 // checkExistingOn returns an error if another empty node forbids the cluster that this one would create.
 func (n *Node) checkExistingOn(s peer.Status, addr string) error {
@@ -94,6 +97,6 @@ func (n *Node) warnIfEmpty() {
 		n.config.Logger.Warn("--existing-cluster is set, but nothing has been created in this cluster yet",
 			"data_dir", n.config.DataDir,
 			"effect", "if it has taken the place of another cluster, its sequences will repeat values",
-			"remedy", "if you expected data, stop the server, move this directory aside, and mount or restore the real one")
+			"remedy", "if you expected data, stop the server, and follow docs/runbook.md#an-unexpected-new-cluster")
 	}
 }

@@ -150,7 +150,7 @@ func TestEmptyNodesExplainALostQuorum(t *testing.T) {
 			m.config.ExistingCluster = true
 		}
 
-		x.wantWaiting(always("#restore-procedure"), x.nodes[1:]...)
+		x.wantWaiting(always("so that it has a quorum"), x.nodes[1:]...)
 	})
 }
 
@@ -273,7 +273,10 @@ func TestRemovedNodeDoesNotCountAsEmpty(t *testing.T) {
 
 		removed.config.ExistingCluster = true
 		if err := removed.open(time.Minute); err != nil || removed.id() != id {
-			t.Errorf("the node has discarded the last copy of the data: %v", err)
+			t.Fatalf("the node has discarded the last copy of the data: %v", err)
+		}
+		if removed.node.Load().Unused() {
+			t.Error("the node counts as unused")
 		}
 	})
 }

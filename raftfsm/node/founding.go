@@ -178,10 +178,13 @@ func (f *founding) refuse(archiveErr error, pause time.Duration) {
 		f.publish(e.Message)
 	}
 
-	if f.refusal == nil {
-		f.n.startup.refusal.Store(nil)
-	} else {
-		f.n.startup.refusal.Store(new(withHint(f.refusal)))
+	switch n := f.n; {
+	case f.refusal != nil:
+		n.startup.refusal.Store(new(withHint(f.refusal)))
+	case n.config.ExistingCluster && n.waitsToRejoin():
+		n.startup.refusal.Store(new(withHint(n.errCannotRejoin())))
+	default:
+		n.startup.refusal.Store(nil)
 	}
 }
 
