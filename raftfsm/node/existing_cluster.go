@@ -24,8 +24,7 @@ func (c *Config) needsData() bool { return c.ExistingCluster && !c.restores() }
 // cluster has called it or has a leader, this node is waiting to join that cluster instead, and the result is nil.
 func (f *founding) explainExisting() error {
 	n := f.n
-	hasLeader := func(a answer) bool { return a.status.Leader != "" }
-	if n.waitsToRejoin() || slices.ContainsFunc(f.answers, hasLeader) {
+	if n.waitsToRejoin() || f.sawLeader() {
 		return nil
 	}
 	if n.config.needsData() {
@@ -38,6 +37,11 @@ func (f *founding) explainExisting() error {
 	}
 
 	return err
+}
+
+// sawLeader reports whether a cluster with a leader answered the last attempt to join.
+func (f *founding) sawLeader() bool {
+	return slices.ContainsFunc(f.answers, func(a answer) bool { return a.status.Leader != "" })
 }
 
 // waitsToRejoin reports whether errCannotRejoin is why this empty node waits.

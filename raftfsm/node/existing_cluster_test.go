@@ -154,6 +154,30 @@ func TestEmptyNodesExplainALostQuorum(t *testing.T) {
 	})
 }
 
+func TestRejectedNodeDoesNotBlameTheQuorum(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		x.sameFlags()
+		m := x.nodes[2]
+		m.empty()
+		m.config.ExistingCluster = true
+		m.config.NodeID = x.nodes[1].name
+
+		var all sync.WaitGroup
+		defer all.Wait()
+		all.Go(func() {
+			if m.open(time.Minute+time.Second) == nil {
+				t.Error("the node has joined with the name of another")
+			}
+		})
+
+		time.Sleep(time.Minute)
+		if health := x.healthAt(m.addr); strings.Contains(health, "quorum") {
+			t.Errorf("the cluster has a quorum, but the node says: %s", health)
+		}
+	})
+}
+
 // It must not matter which node has the setting, or whether a package has already started a blank cluster on any.
 func TestOneNodeForbidsANewCluster(t *testing.T) {
 	for name, c := range map[string]struct{ existing, blank string }{

@@ -181,7 +181,7 @@ func (f *founding) refuse(archiveErr error, pause time.Duration) {
 	switch n := f.n; {
 	case f.refusal != nil:
 		n.startup.refusal.Store(new(withHint(f.refusal)))
-	case n.config.ExistingCluster && n.waitsToRejoin():
+	case n.config.ExistingCluster && n.waitsToRejoin() && !f.sawLeader():
 		n.startup.refusal.Store(new(withHint(n.errCannotRejoin())))
 	default:
 		n.startup.refusal.Store(nil)
