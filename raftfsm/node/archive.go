@@ -178,11 +178,12 @@ func (n *Node) awaitArchive(term uint64, objection error) {
 }
 
 // warnOfRestoreSettings warns if a node that has a cluster still has the settings for restoring an archive. The archiver
-// has its own warning for a setting that names this cluster. On a node that counts as empty, the restore is still to come.
+// has its own warning for a setting that names this cluster.
 func (n *Node) warnOfRestoreSettings() {
 	o := n.config.Archive
 	isSet := o.Restore != "" || o.Complete != ""
-	if !isSet || o.Restore == n.identity.Cluster || n.countsAsEmpty() {
+	isPending := o.Restore != "" && n.countsAsEmpty()
+	if !isSet || isPending || o.Restore == n.identity.Cluster {
 		return
 	}
 
