@@ -69,6 +69,11 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 	return e.guard.SetVal(unguarded{e.evaluator}, oid, value, isCalled)
 }
 
+// SetValAsRange implements query.Session.
+func (e *setvalGuard) SetValAsRange(oid engine.OID, value engine.SetvalArgument, isCalled bool) (int64, bool, error) {
+	return e.guard.SetValAsRange(unguarded{e.evaluator}, oid, value, isCalled)
+}
+
 // Advance implements query.Session.
 func (e *setvalGuard) Advance(oid engine.OID, value int64) (int64, error) {
 	return e.guard.Advance(unguarded{e.evaluator}, oid, value)

@@ -77,6 +77,12 @@ func (s *session) SetVal(_ engine.OID, value int64, isCalled bool) (int64, error
 	return value, nil
 }
 
+func (s *session) SetValAsRange(_ engine.OID, value engine.SetvalArgument, isCalled bool) (int64, bool, error) {
+	last, _ := value(s.at.LastValue + 1)
+	s.at = sequence.State{LastValue: last, IsCalled: isCalled}
+	return last, true, nil
+}
+
 func TestGuard(t *testing.T) {
 	for _, test := range []struct {
 		name                       string
@@ -113,6 +119,20 @@ func TestGuard(t *testing.T) {
 		check("seqd.advance", test.advance, func(g *Guard, s *session) (int64, error) {
 			return g.Advance(s, seqOID, 10)
 		})
+	}
+}
+
+// A range only moves a sequence forward, so only an incomplete table leaves the call to SetVal, which rejects it.
+func TestSetValAsRange(t *testing.T) {
+	for source, want := range map[engine.OID]bool{emptied: true, unused: true, truncated: false} {
+		s := newSession(t)
+		before := s.at
+		g := &Guard{Sources: []query.Source{{Table: source}}}
+
+		_, ok, err := g.SetValAsRange(s, seqOID, func(next int64) (int64, bool) { return next + 9, true }, true)
+		if moved := s.at != before; err != nil || ok != want || moved != want {
+			t.Errorf("table %d: got ok=%t, moved=%t, %v; want %t", source, ok, moved, err, want)
+		}
 	}
 }
 

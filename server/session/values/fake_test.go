@@ -26,8 +26,9 @@ type node struct {
 	offline bool   // Every sequence has an offline lease.
 	before  func() // Runs once, before the next request is executed or the lock is released.
 	after   func() // Runs once, after the next request is executed.
+	surplus uint64 // Number of values by which StartBlock exceeds a CACHE of 1.
 	failure error  // Replaces the outcome of keyed requests.
-	older   bool   // A member runs a release that lacks engine.SuspensionFormat.
+	older   bool   // A member runs a release that lacks engine.ViewsFormat and all later formats.
 
 	direct          int // Number of calls of StartDirect.
 	requests        int
@@ -50,7 +51,7 @@ func (n *node) Sequence(id engine.SequenceID) values.Handle {
 }
 
 func (n *node) RequireFormat(_ context.Context, format uint64) error {
-	if n.older && format >= engine.SuspensionFormat {
+	if n.older && format >= engine.ViewsFormat {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "old format")
 	}
 	return nil
@@ -119,6 +120,9 @@ func (h handle) StartBlock(
 	h.n.wake = wake
 	return sequence.Block{}, 0, pendingBlock(func(ctx context.Context) (sequence.Block, uint64, error) {
 		return h.execute(ctx, func() (sequence.Block, uint64, error) {
+			if h.n.surplus > 0 {
+				return h.Handle.NextRange(ctx, owner, 1+h.n.surplus, false)
+			}
 			block, epoch, _, err := h.Handle.StartBlock(ctx, owner, n, nil)
 			return block, epoch, err
 		})

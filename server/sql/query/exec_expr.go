@@ -30,6 +30,12 @@ func (e *columnExpr) eval(f *frame) (value, error) {
 }
 
 func (e *callExpr) eval(f *frame) (value, error) {
+	if e.setval {
+		if calls := setvalOfNextval(e); calls != nil {
+			return calls.evalSetval(f)
+		}
+	}
+
 	base := len(f.stack)
 	for _, a := range e.args {
 		v, err := a.eval(f)

@@ -24,6 +24,7 @@ type fakeSession struct {
 	cur       map[engine.OID]int64
 	settings  map[string]string
 	calls     int              // Number of NextVal calls.
+	ranges    []string         // The arguments of SetValAsRange.
 	looks     int              // Number of LookAgain calls.
 	newer     *engine.Database // what LookAgain finds
 	rows      int              // Number of Interrupted calls.
@@ -187,6 +188,14 @@ func (f *fakeSession) SetVal(oid engine.OID, v int64, called bool) (int64, error
 	}
 
 	return v, nil
+}
+
+// SetValAsRange records the setval that would follow the value 1000, and declines.
+func (f *fakeSession) SetValAsRange(_ engine.OID, value engine.SetvalArgument, isCalled bool) (int64, bool, error) {
+	if v, ok := value(1000); ok {
+		f.ranges = append(f.ranges, fmt.Sprint(v, isCalled))
+	}
+	return 0, false, nil
 }
 
 func (f *fakeSession) SequenceState(oid engine.OID) (sequence.State, error) {

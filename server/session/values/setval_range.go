@@ -1,0 +1,173 @@
+package values
+
+import (
+	"errors"
+	"math"
+
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+)
+
+// Many applications take a block of IDs with setval(s, nextval(s) + 99). As two calls, that is a race which lasts for a
+// commit: the values that other sessions receive in between lie inside the block. This file runs it as one Range.
+//
+// Invariant: the range never sets the position. It only allocates, so it cannot repeat a value even if the definition
+// or the position changes while it is being planned.
+
+// setvalOfNext is the call setval(s, value(nextval(s)), isCalled).
+type setvalOfNext struct {
+	value    engine.SetvalArgument
+	isCalled bool
+}
+
+// rangeSize returns the number of values that the call takes if nextval returns first. It returns 0 unless that is a
+// positive whole number of increments, and setval would succeed.
+func (call setvalOfNext) rangeSize(p sequence.Params, first int64) uint64 {
+	last, ok := call.value(first)
+	if !ok || !p.InBounds(last) || !sequence.Apart(first, last, p.Increment) {
+		return 0
+	}
+
+	from := sequence.State{LastValue: first}
+	to := sequence.State{LastValue: last, IsCalled: call.isCalled}
+	n := sequence.Skipped(p, from, to)
+	if n > math.MaxInt64 {
+		return 0
+	}
+
+	return n
+}
+
+// errRangeOutdated means that a range does not match its setval, because another session has changed the sequence or
+// used its last values. The range has been skipped.
+var errRangeOutdated = errors.New("the range does not match its setval")
+
+// rangeAttempts limits how often SetvalAsRange requests a range.
+const rangeAttempts = 3
+
+// SetvalAsRange runs setval(oid, value(nextval(oid)), isCalled) atomically, and returns its result. If ok is false and
+// there is no error, the caller must make the two calls instead.
+//
+// The sequence then continues as it would after those calls, and currval and lastval are the same. However, no epoch
+// starts, the quota is charged for one value, and the stored position is always the last value of the range.
+func (s *Caller) SetvalAsRange(
+	oid engine.OID, value engine.SetvalArgument, isCalled bool,
+) (result int64, ok bool, err error) {
+	call := setvalOfNext{value: value, isCalled: isCalled}
+	err = s.following(oid, func(oid engine.OID) (err error) {
+		for range rangeAttempts {
+			result, ok, err = s.trySetvalAsRange(oid, call)
+			if !errors.Is(err, errRangeOutdated) {
+				return err
+			}
+		}
+		return errConcurrentUpdate()
+	})
+
+	return result, ok, err
+}
+
+// trySetvalAsRange is one attempt of SetvalAsRange.
+func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int64, ok bool, err error) {
+	e, err := s.entryOrSuccessor(oid)
+	if err != nil {
+		return 0, false, err
+	}
+
+	seq, err := s.definitionForRange(e)
+	if seq == nil {
+		return 0, false, err
+	}
+
+	// A range that passed the limit would use up the remaining values, although setval fails.
+	next, ok, err := s.predictNextval(e, seq)
+	if !ok {
+		return 0, false, err
+	}
+
+	n := call.rangeSize(seq.Params, next)
+	if n == 0 {
+		return 0, false, nil
+	}
+
+	c := Call{Kind: Range, Sequence: e.oid, Count: n}
+	c.matchesSetval = func(b sequence.Block) bool {
+		return b.Increment == seq.Params.Increment && b.Count() == call.rangeSize(seq.Params, b.First)
+	}
+	if err := s.Run(&c); err != nil {
+		return 0, false, err
+	}
+
+	e.discard(s.PID, engine.SkippedBySetval)
+	if !call.isCalled {
+		e.last = c.Block.First
+	}
+
+	result, _ = call.value(c.Block.First)
+	return result, true, nil
+}
+
+// definitionForRange returns the committed definition of a sequence, or nil if a range cannot replace this session's
+// setval on it. Like nextval, it waits for a transaction that is changing the sequence.
+func (s *Caller) definitionForRange(e *entry) (*engine.Sequence, error) {
+	seen, err := s.definition(e)
+	if err != nil {
+		return nil, err
+	}
+
+	maySet := !s.View.ReadOnly && s.checkPrivilege(e, acl.Update) == nil
+	if !maySet || s.private(e.oid) != nil || !allowsSetvalAsRange(seen) {
+		return nil, nil
+	}
+
+	if err := s.Host.RequireCurrent(false /* offline */); err != nil {
+		return nil, err
+	}
+	if err := s.awaitFinalEpoch(e); err != nil {
+		return nil, err
+	}
+
+	committed := s.sequenceIn(s.Backend.Catalog(), e.oid)
+	if committed == nil {
+		return nil, errDropped(seen.Name)
+	}
+	if !allowsSetvalAsRange(committed) {
+		return nil, nil
+	}
+
+	// A leader with an older format may not support ranges.
+	err = s.Backend.RequireFormat(s.Interrupt, engine.ViewsFormat)
+	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, s.clientError(err)
+	}
+
+	return committed, nil
+}
+
+// allowsSetvalAsRange reports whether a range can replace a setval on a sequence. If the sequence is offline or has a
+// CACHE above 1, setval must also invalidate the cached values of others.
+func allowsSetvalAsRange(seq *engine.Sequence) bool {
+	return seq.Values() != engine.ShuffledValues && seq.Offline() == 0 && seq.Params.Cache == 1
+}
+
+// predictNextval returns the value that the leader would allocate next. ok is false if the sequence is exhausted.
+func (s *Caller) predictNextval(e *entry, seq *engine.Sequence) (next int64, ok bool, err error) {
+	s.Host.Yield()
+	at, err := s.sharedPosition(e)
+	if err != nil {
+		return 0, false, err
+	}
+
+	from, err := s.caughtUp(seq, at.State)
+	if err != nil {
+		return 0, false, err
+	}
+
+	block, _, exhausted := sequence.Reserve(seq.Params, from, 1)
+	return block.First, exhausted == nil, nil
+}
