@@ -119,6 +119,23 @@ func TestReader(t *testing.T) {
 	}
 }
 
+// If the connection is about to close, the client must get FATAL, even if it has also canceled the statement.
+func TestCancelDoesNotHideBrokenConnection(t *testing.T) {
+	canceled := sqlstate.New(sqlstate.QueryCanceled, "canceled")
+	stalled := sqlstate.Fatalf(sqlstate.ProgramLimitExceeded, "too long")
+
+	for want, s := range map[string]*script{
+		"ERROR 57014": {interrupted: canceled, in: []pgproto3.FrontendMessage{data("1\n")}},
+		"FATAL 54000": {interrupted: canceled, broken: stalled},
+		"FATAL 08006": {interrupted: canceled},
+	} {
+		e := sqlstate.From(Client{s, s}.Discard())
+		if got := fmt.Sprint(e.Severity, " ", e.Code); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 // The message after CopyDone is the next statement of the dump, which may be a setval.
 func TestDiscardRestStopsAtCopyDone(t *testing.T) {
 	for read := range 4 {

@@ -128,10 +128,16 @@ type malformed interface {
 func (c Client) receive(where func() string) (data []byte, done bool, err error) {
 	for {
 		msg, err := c.Conn.Receive()
-		if cause := c.Statement.Interrupted(); cause != nil {
+		broken, isMalformed := errors.AsType[malformed](err)
+
+		// A cancellation must not hide the loss of the connection, but a termination is the reason for it.
+		cause := c.Statement.Interrupted()
+		usable := err == nil || isMalformed
+		if cause != nil && (usable || sqlstate.From(cause).Severity == sqlstate.SeverityFatal) {
 			return nil, false, cause
 		}
-		if broken, ok := errors.AsType[malformed](err); ok {
+
+		if isMalformed {
 			return nil, false, broken.Unwrap()
 		}
 		if err != nil && sqlstate.CodeOf(err) == sqlstate.ProgramLimitExceeded {
