@@ -65,3 +65,13 @@ func TestSetvalOfNextvalWarnsOnce(t *testing.T) {
 	c.wantRowsWarnings(query("SELECT setval('cached', nextval('cached') + max(id)) FROM t"), 1)
 	c.wantRowsWarnings(query("SELECT setval('t_id_seq', nextval('t_id_seq') + 9)"), 0)
 }
+
+func TestRangeAsDefault(t *testing.T) {
+	c := connect(t, startServer(t).Addr())
+	c.exec("CREATE SEQUENCE s; CREATE TABLE t (id bigint DEFAULT (seqd.nextval_range('s', 5)).first)")
+
+	got := c.exec("INSERT INTO t VALUES (DEFAULT), (DEFAULT) RETURNING id")
+	if want := []string{"1", "6"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -395,28 +394,18 @@ func (k *columnMaker) defaultText(x parser.Expr, text string) *engine.Default {
 	return &engine.Default{Pieces: pieces, Sequences: sequences}
 }
 
-// sequenceCall matches the sequence in nextval('name') and nextval('name'::regclass). It does not match
-// nextval('name'::text), where the name is looked up only when the function runs. See scenarios/relations.txt.
-var sequenceCall = regexp.MustCompile(
-	`(?i)\b(?:nextval|currval)\s*\(\s*('((?:[^']|'')*)'(?:\s*::\s*(?:pg_catalog\.)?regclass)?)\s*\)`)
-
-// cutSequences splits the source text of an expression at the sequence names in its nextval and currval calls. It
-// returns the text around the names, and the OIDs of the sequences.
+// cutSequences splits the stored text of an expression at its references to sequences. It returns the text around
+// them, and the OIDs of the sequences.
 func (s *executor) cutSequences(text string) (pieces []string, sequences []engine.OID) {
-	from := 0
-	for _, at := range sequenceCall.FindAllStringSubmatchIndex(text, -1) {
-		names, err := parser.ParseNameList(strings.ReplaceAll(text[at[4]:at[5]], "''", "'"))
-		if err != nil {
-			continue
-		}
+	const cut = "\x00" // SQL text cannot contain this character.
 
-		found, err := s.RequireRelationByParts(names)
-		if seq, ok := found.(*engine.Sequence); ok && err == nil {
-			pieces = append(pieces, text[from:at[2]])
-			sequences = append(sequences, seq.OID)
-			from = at[3]
+	text = engine.ShowSequences(text, func(oid engine.OID) string {
+		if _, ok := s.Database().SequenceByOID(oid); !ok {
+			return engine.SequenceText(oid)
 		}
-	}
+		sequences = append(sequences, oid)
+		return cut
+	})
 
-	return append(pieces, text[from:]), sequences
+	return strings.Split(text, cut), sequences
 }

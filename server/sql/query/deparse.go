@@ -8,6 +8,7 @@ import (
 
 	"seqd/engine"
 	"seqd/server/sql/builtin"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 )
@@ -492,7 +493,7 @@ func (d *deparser) constant(c *constExpr, label bool) {
 		s = portableSession{s} // Other sessions will parse the text.
 	}
 
-	text := s.Style().TextOf(c.t, c.v)
+	text := s.Style().TextOf(c.t, d.valueOf(c))
 	plain := false
 	switch c.t {
 	case pgtypes.Int4:
@@ -512,6 +513,26 @@ func (d *deparser) constant(c *constExpr, label bool) {
 	if label && ((!plain && c.t != pgtypes.Unknown) || (c.t == pgtypes.Numeric && c.mod >= 0)) {
 		d.put("::", pgtypes.FormatTypmod(c.t, c.mod))
 	}
+}
+
+// valueOf returns the value to write for a constant. A stored expression is analyzed without the user's search_path, so
+// an object is stored with its schema, and is shown with the name that it has for the session.
+func (d *deparser) valueOf(c *constExpr) value {
+	switch {
+	case !namesObject(c.t):
+		return c.v
+	case d.markSequences:
+		return namespace.RegValue(d.s, c.t, c.v.OID())
+	case d.view == nil && (d.sequences != nil || d.stored):
+		return namespace.RegValue(catalogSession{d.s}, c.t, c.v.OID())
+	}
+
+	return c.v
+}
+
+// namesObject reports whether a value of a type can be the name of an object in a user's schema.
+func namesObject(t pgtypes.OID) bool {
+	return t == pgtypes.Regclass || t == pgtypes.Regtype || t == pgtypes.Regproc || t == pgtypes.Regprocedure
 }
 
 func (d *deparser) sequence(oid engine.OID) {

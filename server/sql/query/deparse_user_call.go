@@ -130,15 +130,14 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 	return replaceNames(written, names)
 }
 
-// portableLiterals returns the literals in the text of e whose meaning depends on settings such as TimeZone, in a form
-// that means the same in every session. The result is an argument for replaceNames.
+// portableLiterals returns the literals in the text of e whose meaning depends on settings such as TimeZone and
+// search_path, in a form that means the same in every session. The result is an argument for replaceNames.
 func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 	literals := map[parser.Pos]string{}
 	runes := []rune(targetPrefix + text)
-	anyExpr(e, func(e expr) bool {
-		c, ok := e.(*constExpr)
-		if !ok || c.v.IsNull() || c.at < 1 || int(c.at) > len(runes) || runes[c.at-1] != '\'' {
-			return false
+	eachWrittenConstant(e, func(c *constExpr) {
+		if c.v.IsNull() || c.at < 1 || int(c.at) > len(runes) || runes[c.at-1] != '\'' {
+			return
 		}
 
 		switch cmp.Or(pgtypes.ElemOf(c.t), c.t) {
@@ -146,14 +145,42 @@ func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 			literals[c.at] = "'" + portableSession{s}.Style().TextOf(c.t, c.v) + "'"
 		}
 
-		return false
+		if namesObject(c.t) {
+			d := &deparser{s: s, stored: true}
+			d.constant(c, c.t == pgtypes.Regclass)
+			literals[c.at] = d.b.String()
+		}
 	})
 
 	return literals
 }
 
-// replaceable matches a possibly qualified name or a string literal at the start of a text.
-var replaceable = regexp.MustCompile(reference.String() + `|^'[^']*'`)
+// eachWrittenConstant visits the constants of e. It skips the defaults of parameters, whose positions refer to another
+// text.
+func eachWrittenConstant(e expr, visit func(*constExpr)) {
+	if c, ok := e.(*constExpr); ok {
+		visit(c)
+		return
+	}
+
+	if call, ok := e.(*callExpr); ok && call.user != nil {
+		for _, w := range call.user.written {
+			eachWrittenConstant(call.args[w.place], visit)
+		}
+		return
+	}
+
+	visitChildren(e, func(child *expr) {
+		if *child != nil {
+			eachWrittenConstant(*child, visit)
+		}
+	})
+}
+
+// replaceable matches a possibly qualified name or a string literal at the start of a text. It includes a literal's
+// cast to regclass, because the replacement has one.
+var replaceable = regexp.MustCompile(
+	reference.String() + `|^'(?:[^']|'')*'(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
 
 // replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the
 // statement that parseTarget makes of it.
