@@ -41,7 +41,7 @@ type Executor interface {
 	// Insert prepares a single-row INSERT whose parameters have the given types. If newTable is true, the running
 	// statement has created the table, and the INSERT privilege is not required.
 	Insert(stmt *parser.InsertStmt, columns []string, types []pgtypes.OID, newTable bool) (Inserter, error)
-	// DeclareTable creates the table of CREATE TABLE AS. It returns nil if IF NOT EXISTS finds the name taken.
+	// DeclareTable creates the table of CREATE TABLE AS.
 	DeclareTable(c *parser.CreateTableAsStmt, columns []query.Column) (*engine.Table, error)
 	// IsFresh reports whether a table was created or truncated since the transaction's last savepoint.
 	IsFresh(table engine.OID) bool

@@ -8,7 +8,7 @@ import (
 )
 
 // CreateTableAs creates the table of CREATE TABLE AS or SELECT INTO, and inserts the rows, which have the given
-// columns. It returns a nil table if the statement stores no rows, because of WITH NO DATA or IF NOT EXISTS.
+// columns. For WITH NO DATA, it does not use rows, and returns a nil table.
 func CreateTableAs(
 	s Session, c *parser.CreateTableAsStmt, columns []query.Column, rows query.Rows,
 ) (*engine.Table, int, error) {
@@ -17,7 +17,7 @@ func CreateTableAs(
 	}
 
 	t, err := s.DeclareTable(c, columns)
-	if err != nil || t == nil || c.NoData {
+	if err != nil || c.NoData {
 		return nil, 0, err
 	}
 

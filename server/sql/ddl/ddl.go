@@ -41,7 +41,14 @@ func Run(s Session, stmt parser.Statement) (string, error) {
 // Vacuum executes VACUUM or ANALYZE and returns its command tag.
 func Vacuum(s Session, stmt *parser.VacuumStmt) (string, error) { return newExecutor(s).vacuum(stmt) }
 
-// DeclareTableAs creates the table of CREATE TABLE AS. The caller inserts the rows.
+// SkipsTableAs must be called before the query of CREATE TABLE AS starts. It reports whether IF NOT EXISTS skips the
+// statement, and sends the notice. Without that clause, it fails if the name is taken.
+func SkipsTableAs(s Session, c *parser.CreateTableAsStmt) (bool, error) {
+	return newExecutor(s).skipsAs(c)
+}
+
+// DeclareTableAs creates the table of CREATE TABLE AS. The caller inserts the rows. It fails if the name is taken, even
+// with IF NOT EXISTS, because the query may already have deleted the rows that the table was to receive.
 func DeclareTableAs(s Session, c *parser.CreateTableAsStmt, columns []query.Column) (*engine.Table, error) {
 	return newExecutor(s).declareAs(c, columns)
 }

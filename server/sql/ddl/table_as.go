@@ -10,20 +10,35 @@ import (
 	"seqd/server/sql/query"
 )
 
-// declareAs creates the table of CREATE TABLE AS. It returns nil if the relation exists and the statement has IF NOT
-// EXISTS.
-func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column) (*engine.Table, error) {
+// placeAs returns the schema and the persistence of the table of CREATE TABLE AS. It fails if the name is taken.
+func (s *executor) placeAs(c *parser.CreateTableAsStmt) (engine.OID, engine.Persistence, error) {
 	schema, persistence, err := s.CreationSchema(c.Name, c.Persistence)
 	if err != nil {
-		return nil, sqlstate.From(err).At(int(c.Name.Pos))
+		return schema, persistence, sqlstate.From(err).At(int(c.Name.Pos))
+	}
+	if _, taken := s.Database().Relation(schema, c.Name.Name); taken {
+		return schema, persistence, engine.ErrRelationExists(c.Name.Name)
 	}
 
-	if _, taken := s.Database().Relation(schema, c.Name.Name); taken {
-		if !c.IfNotExists {
-			return nil, engine.ErrRelationExists(c.Name.Name)
-		}
+	return schema, persistence, nil
+}
+
+// skipsAs implements SkipsTableAs.
+func (s *executor) skipsAs(c *parser.CreateTableAsStmt) (bool, error) {
+	_, _, err := s.placeAs(c)
+	if c.IfNotExists && sqlstate.CodeOf(err) == sqlstate.DuplicateTable {
 		s.Notice(skipping(c.Name.Name))
-		return nil, nil
+		return true, nil
+	}
+
+	return false, err
+}
+
+// declareAs implements DeclareTableAs.
+func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column) (*engine.Table, error) {
+	schema, persistence, err := s.placeAs(c)
+	if err != nil {
+		return nil, err
 	}
 
 	if c.OnCommit != parser.OnCommitNone && persistence != engine.Temporary {

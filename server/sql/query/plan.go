@@ -292,10 +292,14 @@ func nextvalOf(e expr) (Nextval, bool) {
 	return Nextval{}, false
 }
 
-// Open starts executing the plan with the given parameter values.
+// Open starts executing the plan with the given parameter values. It rejects a plan that modifies rows, whose writes
+// only Change runs.
 func (p *Plan) Open(s Session, args []pgtypes.Value) (Rows, error) {
 	if p.err != nil {
 		return nil, sqlstate.CopyAt(p.err, 0)
+	}
+	if p.Changes() {
+		return nil, sqlstate.New(sqlstate.InternalError, "a statement that modifies rows was started as a query")
 	}
 	if len(args) < len(p.Params) {
 		return nil, sqlstate.Errorf(sqlstate.InternalError,
