@@ -58,7 +58,8 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		c := cfg.Copy()
 		c.User = user
 		c.Database = database
-		return pgconn.ConnectConfig(ctx, c)
+		conn, err := pgconn.ConnectConfig(ctx, c)
+		return conn, withRootAdvice(err)
 	}
 
 	if err := s.Open(ctx, cfg.User, cmp.Or(cfg.Database, cfg.User)); err != nil {
@@ -96,6 +97,17 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	}
 
 	return status
+}
+
+// withRootAdvice adds the remedy to the error with which pgconn rejects a host name under sslmode=verify-ca. Only the
+// text distinguishes that error from the one for verify-full.
+func withRootAdvice(err error) error {
+	if err == nil || !strings.Contains(err.Error(), "sslmode=verify-ca without a root certificate") {
+		return err
+	}
+
+	return fmt.Errorf("%w; use a name that the certificate has, "+
+		"or set sslrootcert=FILE to the certificate of the server's CA", err)
 }
 
 // configure applies the options, and returns the commands and files to run. It changes the positional arguments in
