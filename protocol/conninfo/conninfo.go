@@ -13,7 +13,8 @@
 //   - Kerberos, GSSAPI encryption, OAuth and LDAP lookups are not supported.
 //   - Parameters that only tune the connection, such as keepalives, have no effect.
 //   - With sslmode=verify-ca or verify-full, but without sslrootcert or ~/.postgresql/root.crt, the system's CAs are
-//     trusted. A certificate or key file that a parameter names must exist.
+//     trusted, and both modes check the host name.
+//   - A certificate or key file that a parameter names must exist.
 //   - The password file is used even if other users can read it.
 //   - Debian's PGCLUSTER has no effect, because it belongs to the wrapper script of psql.
 package conninfo

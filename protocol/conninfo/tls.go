@@ -76,14 +76,21 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 type verifier struct {
 	roots       *x509.CertPool // Nil selects the system's CAs.
 	name        string         // The name that the certificate must have; "" for any.
+	nameAdvice  string         // Explanation to append to the error for another name, or "".
 	revocations []*x509.RevocationList
 }
 
 func (p *Params) newVerifier(h Host) (*verifier, error) {
 	v := &verifier{}
 	roots := p.values["sslrootcert"]
-	if p.values["sslmode"] == "verify-full" || roots == "system" {
+	switch {
+	case p.values["sslmode"] == "verify-full" || roots == "system":
 		v.name = h.name
+	case roots == "":
+		// Anyone can get a certificate from one of the system's CAs, so only the name identifies the server.
+		v.name = h.name
+		v.nameAdvice = "; without a root certificate, sslmode=verify-ca also checks the host name, " +
+			"so use a name that the certificate has, or set sslrootcert=FILE to the certificate of the server's CA"
 	}
 
 	if roots != "" && roots != "system" {
@@ -161,7 +168,7 @@ func (v *verifier) verify(state tls.ConnectionState) error {
 	})
 	if v.name != "" && (constrained || !hasCommonName(server, v.name)) {
 		if err := server.VerifyHostname(v.name); err != nil {
-			return err
+			return fmt.Errorf("%w%s", err, v.nameAdvice)
 		}
 	}
 

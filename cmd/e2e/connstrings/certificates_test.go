@@ -14,15 +14,15 @@ import (
 	"seqd/cmd/e2e/harness/must"
 )
 
-// certificate is a certificate with its private key. It has a common name but no alternative names, like those that
-// PostgreSQL's manual creates.
+// certificate is a certificate with its private key. By default it has a common name but no alternative names, like
+// those that PostgreSQL's manual creates.
 type certificate struct {
 	*x509.Certificate
 	key *ecdsa.PrivateKey
 }
 
 // issue returns a certificate that the CA has signed. Without a CA, it returns a new one.
-func issue(t *testing.T, ca *certificate, name string, serial int64) *certificate {
+func issue(t *testing.T, ca *certificate, name string, serial int64, alternativeNames ...string) *certificate {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.OK(t, err)
 	c := &certificate{
@@ -30,6 +30,7 @@ func issue(t *testing.T, ca *certificate, name string, serial int64) *certificat
 		Certificate: &x509.Certificate{
 			SerialNumber:          big.NewInt(serial),
 			Subject:               pkix.Name{CommonName: name},
+			DNSNames:              alternativeNames,
 			NotBefore:             time.Now().Add(-time.Hour),
 			NotAfter:              time.Now().Add(time.Hour),
 			BasicConstraintsValid: true,
