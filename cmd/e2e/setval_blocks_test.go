@@ -135,6 +135,23 @@ func TestBlocksBySetval(t *testing.T) {
 	}
 }
 
+// TestBlockBySetvalDiscardsNodeCache checks that the next value follows the block on a node that had cached values.
+func TestBlockBySetvalDiscardsNodeCache(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
+
+	conns := connectAll(t, startVoters(t))
+	conns[0].Exec("CREATE SEQUENCE s WITH (order = node)")
+
+	for i, conn := range conns {
+		conn.Exec("SELECT nextval('s')")
+		last := sqltest.Value[int64](conn, "SELECT setval('s', nextval('s') + 99)")
+		if next := sqltest.Value[int64](conn, "SELECT nextval('s')"); next <= last {
+			t.Errorf("node%d returned %d after a block that ends at %d", i+1, next, last)
+		}
+	}
+}
+
 // TestBlockBySetvalIsAudited checks that seqd.who names the session for a value in the middle of its block.
 func TestBlockBySetvalIsAudited(t *testing.T) {
 	t.Parallel()

@@ -224,6 +224,9 @@ func (s *Sequence) invalidateCache() {
 	k.clear()
 }
 
+// DiscardNodeCache makes this node's later values follow a range that one of its sessions has received.
+func (s *Sequence) DiscardNodeCache() { s.invalidateCache() }
+
 // clear removes all values from the cache. k.mu must be held.
 func (k *nodeCache) clear() {
 	k.blocks = nil

@@ -175,6 +175,8 @@ type Handle interface {
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit. It
 	// blocks until it has the answer. If nearClock is set, the range must also pass engine.Sequence.CheckRange.
 	NextRange(ctx context.Context, owner, n uint64, nearClock bool) (block sequence.Block, epoch uint64, err error)
+	// DiscardNodeCache discards this node's cached values, so that its later values follow all that were allocated.
+	DiscardNodeCache()
 	// SetVal sets the sequence's position. The change is committed before SetVal returns. If the state was computed
 	// from an earlier position, seen is the Serial of that position, and otherwise 0. See engine.Store.Check.
 	SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (epoch uint64, err error)

@@ -2,7 +2,6 @@ package values
 
 import (
 	"errors"
-	"math"
 
 	"seqd/engine"
 	"seqd/engine/acl"
@@ -32,12 +31,19 @@ func (call setvalOfNext) rangeSize(p sequence.Params, first int64) uint64 {
 
 	from := sequence.State{LastValue: first}
 	to := sequence.State{LastValue: last, IsCalled: call.isCalled}
-	n := sequence.Skipped(p, from, to)
-	if n > math.MaxInt64 {
-		return 0
-	}
+	return sequence.Skipped(p, from, to)
+}
 
-	return n
+// A jump is a block of more than maxSmallBlock values that is also more than 1/jumpShare of the remaining ones.
+const (
+	maxSmallBlock = 1 << 20
+	jumpShare     = 1024
+)
+
+// isJump reports whether a block is too large for a range. The leader shortens a range at the sequence's limit, so a
+// few concurrent or repeated jumps would exhaust it. A jump would also count as use in the forecast of exhaustion.
+func isJump(p sequence.Params, first int64, n uint64) bool {
+	return n > maxSmallBlock && n > p.StepsLeft(first)/jumpShare
 }
 
 // errRangeOutdated means that a range does not match its setval, because another session has changed the sequence or
@@ -50,8 +56,9 @@ const rangeAttempts = 3
 // SetvalAsRange runs setval(oid, value(nextval(oid)), isCalled) atomically, and returns its result. If ok is false and
 // there is no error, the caller must make the two calls instead.
 //
-// The sequence then continues as it would after those calls, and currval and lastval are the same. However, no epoch
-// starts, the quota is charged for one value, and the stored position is always the last value of the range.
+// The sequence then continues as it would after those calls, and currval and lastval are the same. However, the quota
+// is charged for one value, and the stored position is always the last value of the range. No epoch starts, so with
+// order=node, other nodes keep their cached values, which precede the range.
 func (s *Caller) SetvalAsRange(
 	oid engine.OID, value engine.SetvalArgument, isCalled bool,
 ) (result int64, ok bool, err error) {
@@ -88,7 +95,7 @@ func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int
 	}
 
 	n := call.rangeSize(seq.Params, next)
-	if n == 0 {
+	if n == 0 || isJump(seq.Params, next, n) {
 		return 0, false, nil
 	}
 
@@ -100,7 +107,10 @@ func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int
 		return 0, false, err
 	}
 
+	// The next value must follow the block, as it does after setval.
 	e.discard(s.PID, engine.SkippedBySetval)
+	e.handle.DiscardNodeCache()
+
 	if !call.isCalled {
 		e.last = c.Block.First
 	}

@@ -94,8 +94,10 @@ func TestSetvalAsRangeDeclines(t *testing.T) {
 		"older leader":          {9, true, func(s *session) { s.node.older = true }},
 		"CACHE 2":               {9, true, func(s *session) { s.alter(cacheTwo) }},
 		"CACHE 2, after a wait": {9, true, func(s *session) { s.whileLocked(func() { s.alter(cacheTwo) }) }},
-		"offline": {9, true, func(s *session) {
+		"a jump":                {1 << 31, true, func(*session) {}},
+		"offline, without a leader": {9, true, func(s *session) {
 			s.alter(func(seq *engine.Sequence) { seq.Options = &engine.LabelOptions{Offline: 30} })
+			s.view.Current = false
 		}},
 	} {
 		s := newSetter(t)
@@ -105,9 +107,23 @@ func TestSetvalAsRangeDeclines(t *testing.T) {
 		}
 	}
 
+	// These blocks resemble the ones above.
 	s := newSetter(t)
 	upTo100(s)
 	s.expect("100", s.takeBlock(99, true))
+
+	s = newSetter(t)
+	s.expect("1000000000", s.takeBlock(999_999_999, true))
+}
+
+func TestSetvalAsRangeAfterDeferredSkip(t *testing.T) {
+	s := newSetter(t)
+	s.alter(func(seq *engine.Sequence) { seq.Params.Max = 100 })
+	s.begin()
+
+	ninety := func(*engine.Sequence, sequence.State) (uint64, error) { return 90, nil }
+	s.expect("90", outcome(s.caller().Skip(s.seq, ninety, true /* atCommit */)))
+	s.expect(declined+" 100", s.takeBlock(10, true), s.takeBlock(9, true))
 }
 
 func cacheTwo(seq *engine.Sequence) { seq.Params.Cache = 2 }

@@ -28,7 +28,7 @@ func (calls nestedCalls) enclosedBy(call *callExpr, inner int) nestedCalls {
 
 // setvalOfNextval returns the calls from a nextval to the given setval, or nil unless the value of that setval is the
 // sum of a nextval and other terms. No operand may have a volatile function or a subquery, because the operands are
-// evaluated before nextval, and must not depend on it.
+// evaluated before nextval. A function that is declared STABLE is trusted not to depend on it.
 func setvalOfNextval(setval *callExpr) nestedCalls {
 	sum := sumOfNextval(setval.args[1])
 	if sum == nil {
