@@ -41,8 +41,8 @@ func Run(s Session, stmt parser.Statement) (string, error) {
 // Vacuum executes VACUUM or ANALYZE and returns its command tag.
 func Vacuum(s Session, stmt *parser.VacuumStmt) (string, error) { return newExecutor(s).vacuum(stmt) }
 
-// SkipsTableAs must be called before the query of CREATE TABLE AS starts. It reports whether IF NOT EXISTS skips the
-// statement, and sends the notice. Without that clause, it fails if the name is taken.
+// SkipsTableAs reports whether IF NOT EXISTS skips a CREATE TABLE AS, and sends the notice. Without that clause, it
+// fails if the name is taken. Call it before the query has written anything.
 func SkipsTableAs(s Session, c *parser.CreateTableAsStmt) (bool, error) {
 	return newExecutor(s).skipsAs(c)
 }
