@@ -39,6 +39,9 @@
 //     checked before any AFTER trigger fires.
 //   - COPY FROM checks unique constraints for each row, so it can report another error first.
 //   - An expression with a subscript, a row constructor or special syntax is stored and shown as written.
+//   - In a stored expression, a constant such as 't'::regclass becomes text with its schema. Unless it names a
+//     sequence, it does not follow a rename.
+//   - CREATE TABLE AS runs the writes of its WITH clause before it creates the table, so their triggers cannot use it.
 //   - A stored expression is shown without "pg_catalog." before a built-in function that the search path hides.
 //   - RENAME VALUE does not update the expressions of other sessions' temporary tables.
 //   - A named NOT NULL constraint is missing from pg_constraint, and dumps omit its name. Catalogs and dumps show a

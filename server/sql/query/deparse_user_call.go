@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -110,6 +111,12 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 			if pgtypes.ElemOf(typ) == 0 && (pgtypes.IsTableRow(typ) || engine.IsDefinedType(engine.OID(typ))) {
 				names[c.Type.Pos] = pgtypes.Mark(typ)
 			}
+
+			// In regclass 'name', the replacement of the literal has its own cast.
+			_, replaced := names[c.Arg.Location()]
+			if replaced && typ == pgtypes.Regclass && c.Type.Pos < c.Arg.Location() {
+				names[c.Type.Pos] = ""
+			}
 		}
 
 		// A column loses its qualifier, because the table can be renamed. A trigger's level has OLD and NEW instead.
@@ -145,7 +152,8 @@ func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 			literals[c.at] = "'" + portableSession{s}.Style().TextOf(c.t, c.v) + "'"
 		}
 
-		if namesObject(c.t) {
+		isOID := int(c.at) < len(runes) && unicode.IsDigit(runes[c.at])
+		if namesObject(c.t) && !isOID {
 			d := &deparser{s: s, stored: true}
 			d.constant(c, c.t == pgtypes.Regclass)
 			literals[c.at] = d.b.String()
@@ -178,9 +186,9 @@ func eachWrittenConstant(e expr, visit func(*constExpr)) {
 }
 
 // replaceable matches a possibly qualified name or a string literal at the start of a text. It includes a literal's
-// cast to regclass, because the replacement has one.
+// continuation lines, and its cast to regclass, because the replacement has one.
 var replaceable = regexp.MustCompile(
-	reference.String() + `|^'(?:[^']|'')*'(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
+	reference.String() + `|^'[^']*'(?:\s*'[^']*')*(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
 
 // replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the
 // statement that parseTarget makes of it.
