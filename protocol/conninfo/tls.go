@@ -90,7 +90,7 @@ func (p *Params) newVerifier(h Host) (*verifier, error) {
 		// Anyone can get a certificate from one of the system's CAs, so only the name identifies the server.
 		v.name = h.name
 		v.nameAdvice = "; without a root certificate, sslmode=verify-ca also checks the host name, " +
-			"so use a name that the certificate has, or set sslrootcert=FILE to the certificate of the server's CA"
+			"so use a name that the certificate has, or if the server has a private CA, set sslrootcert=FILE to that CA"
 	}
 
 	if roots != "" && roots != "system" {

@@ -107,7 +107,7 @@ func withRootAdvice(err error) error {
 	}
 
 	return fmt.Errorf("%w; use a name that the certificate has, "+
-		"or set sslrootcert=FILE to the certificate of the server's CA", err)
+		"or if the server has a private CA, set sslrootcert=FILE to that CA", err)
 }
 
 // configure applies the options, and returns the commands and files to run. It changes the positional arguments in
