@@ -63,9 +63,9 @@ func sumOfNextval(e expr) nestedCalls {
 	switch {
 	case call.Fn.Source == "nextval_oid":
 		return nestedCalls{}.enclosedBy(call, len(call.args))
-	case call.op == "+", call.cast && len(call.args) == 1:
+	case call.op == "+":
 		candidates = call.args
-	case call.op == "-" && len(call.args) == 2:
+	case call.op == "-" && len(call.args) == 2, call.cast:
 		candidates = call.args[:1]
 	}
 

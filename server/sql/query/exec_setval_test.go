@@ -21,6 +21,7 @@ func TestSetvalOfNextval(t *testing.T) {
 		"setval('s', nextval('s') + count(*))":                             "1001 true",
 		"setval('s', nextval('s')::int + n)":                               "1010 true",
 		"setval('s', (nextval('s') + 99.0)::bigint)":                       "1099 true",
+		"setval('s', (nextval('s')::numeric(19) + 9)::bigint)":             "1009 true",
 		"setval('s', nextval('s') + n, false)":                             "1010 false",
 		"setval('s', nextval('s') + n, n > 0)":                             "1010 true",
 		"setval('public.s', nextval('S'::text || repeat('x', n - n)) + n)": "1010 true",
