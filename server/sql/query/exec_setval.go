@@ -65,7 +65,7 @@ func sumOfNextval(e expr) nestedCalls {
 		return nestedCalls{}.enclosedBy(call, len(call.args))
 	case call.op == "+":
 		candidates = call.args
-	case call.op == "-" && len(call.args) == 2, call.cast:
+	case call.op == "-" && len(call.args) == 2, call.cast && !roundsIntegers(call):
 		candidates = call.args[:1]
 	}
 
@@ -81,6 +81,17 @@ func sumOfNextval(e expr) nestedCalls {
 // isExactNumber reports whether a type is an integer type or numeric.
 func isExactNumber(t pgtypes.OID) bool {
 	return t == pgtypes.Int8 || t == pgtypes.Int4 || t == pgtypes.Int2 || t == pgtypes.Numeric
+}
+
+// roundsIntegers reports whether a cast has a negative scale, as numeric(19, -2) does. The size of the block would then
+// depend on the result of nextval.
+func roundsIntegers(cast *callExpr) bool {
+	if cast.t != pgtypes.Numeric || cast.mod < 0 {
+		return false
+	}
+
+	_, scale := pgtypes.NumericTypmod(cast.mod)
+	return scale < 0
 }
 
 // evalSetval evaluates the result of setvalOfNextval: as a range if the session can do that, and otherwise call by call.
