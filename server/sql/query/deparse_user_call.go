@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -112,10 +111,14 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 				names[c.Type.Pos] = pgtypes.Mark(typ)
 			}
 
-			// In regclass 'name', the replacement of the literal has its own cast.
+			// The replacement of a regclass literal has its own cast, so it cannot follow a type, as in regclass 'name'.
 			_, replaced := names[c.Arg.Location()]
-			if replaced && typ == pgtypes.Regclass && c.Type.Pos < c.Arg.Location() {
-				names[c.Type.Pos] = ""
+			if replaced && d.Type == pgtypes.Regclass && c.Type.Pos < c.Arg.Location() {
+				if d.Domain == 0 {
+					names[c.Type.Pos] = ""
+				} else {
+					delete(names, c.Arg.Location())
+				}
 			}
 		}
 
@@ -152,8 +155,7 @@ func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 			literals[c.at] = "'" + portableSession{s}.Style().TextOf(c.t, c.v) + "'"
 		}
 
-		isOID := int(c.at) < len(runes) && unicode.IsDigit(runes[c.at])
-		if namesObject(c.t) && !isOID {
+		if namesObject(c.t) && !startsWithOID(runes[c.at:]) {
 			d := &deparser{s: s, stored: true}
 			d.constant(c, c.t == pgtypes.Regclass)
 			literals[c.at] = d.b.String()
@@ -161,6 +163,12 @@ func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 	})
 
 	return literals
+}
+
+// startsWithOID reports whether the text after the opening quote of a literal has only digits up to the closing one.
+func startsWithOID(text []rune) bool {
+	end := slices.Index(text, '\'')
+	return end >= 0 && pgtypes.IsRegNumber(string(text[:end]))
 }
 
 // eachWrittenConstant visits the constants of e. It skips the defaults of parameters, whose positions refer to another
@@ -188,7 +196,7 @@ func eachWrittenConstant(e expr, visit func(*constExpr)) {
 // replaceable matches a possibly qualified name or a string literal at the start of a text. It includes a literal's
 // continuation lines, and its cast to regclass, because the replacement has one.
 var replaceable = regexp.MustCompile(
-	reference.String() + `|^'[^']*'(?:\s*'[^']*')*(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
+	reference.String() + `|^'[^']*'(?:(?:\s|--.*\n)*'[^']*')*(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
 
 // replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the
 // statement that parseTarget makes of it.
