@@ -196,7 +196,7 @@ func eachWrittenConstant(e expr, visit func(*constExpr)) {
 // replaceable matches a possibly qualified name or a string literal at the start of a text. It includes a literal's
 // continuation lines, and its cast to regclass, because the replacement has one.
 var replaceable = regexp.MustCompile(
-	reference.String() + `|^'[^']*'(?:(?:\s|--.*\n)*'[^']*')*(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
+	reference.String() + `|^'[^']*'(?:(?:\s|--[^\n\r]*[\n\r])*'[^']*')*(?i:\s*::\s*(?:pg_catalog\.)?regclass\b)?`)
 
 // replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the
 // statement that parseTarget makes of it.
