@@ -176,7 +176,7 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 }
 
 func errUnsafe(format string, args ...any) *sqlstate.Error {
-	return errConcurrentUpdate().WithDetail(format, args...).WithHint("Retry the transaction.")
+	return ErrConcurrentUpdate().WithDetail(format, args...).WithHint("Retry the transaction.")
 }
 
 // WithChecks returns a copy of a Commit that has writes, marked so that Store.Apply calls Store.Check for it. It

@@ -104,7 +104,7 @@ func (d *keyDraft) writable(oid OID) *counters.Set {
 func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 	seq, ok := d.db.SequenceByOID(change.Sequence)
 	if !ok || !d.db.HasKeysExtension() {
-		return errConcurrentUpdate()
+		return ErrConcurrentUpdate()
 	}
 
 	set := d.writable(seq.OID)
@@ -114,7 +114,7 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 			continue
 		}
 		if v != k.Value {
-			return errConcurrentUpdate().
+			return ErrConcurrentUpdate().
 				WithDetail("Key \"%s\" of sequence \"%s\" has advanced since the transaction read it.", k.Key, seq.Name)
 		}
 		set.Delete(k.Key)
@@ -126,7 +126,7 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 			continue
 		}
 		if v != q.Value {
-			return errConcurrentUpdate().
+			return ErrConcurrentUpdate().
 				WithDetail("Request \"%s\" for key \"%s\" of sequence \"%s\" has got another value "+
 					"since the transaction read it.", q.ID, q.Key, seq.Name)
 		}

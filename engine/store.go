@@ -298,7 +298,7 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 // the sequence has left (see positionAfter).
 func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 	if !v.expects(w) {
-		return errConcurrentUpdate()
+		return ErrConcurrentUpdate()
 	}
 	if put, ok := w.(*PutSequence); ok {
 		_, err := s.positionAfter(c, put)
@@ -321,7 +321,7 @@ func (s *Store) positionAfter(c *Commit, put *PutSequence) (*sequence.State, *sq
 	if put.Move == MoveSeen {
 		pos, _ := s.Position(SequenceID{c.Database, put.Sequence.OID})
 		if pos.Serial != put.ExpectSerial {
-			return nil, errConcurrentUpdate()
+			return nil, ErrConcurrentUpdate()
 		}
 		return put.Position, nil
 	}
@@ -329,7 +329,7 @@ func (s *Store) positionAfter(c *Commit, put *PutSequence) (*sequence.State, *sq
 	at := s.exact(c, put.Sequence.OID)
 	if put.Move == MoveOn {
 		if at.LastValue != put.From.LastValue || at.IsCalled != put.From.IsCalled {
-			return nil, errConcurrentUpdate()
+			return nil, ErrConcurrentUpdate()
 		}
 		return put.Position, nil
 	}
@@ -338,7 +338,7 @@ func (s *Store) positionAfter(c *Commit, put *PutSequence) (*sequence.State, *sq
 		at.LogCount = 0
 	}
 	if !put.Sequence.Params.InBounds(at.LastValue) {
-		return nil, errConcurrentUpdate() // other sessions have advanced the sequence beyond the new bounds
+		return nil, ErrConcurrentUpdate() // other sessions have advanced the sequence beyond the new bounds
 	}
 
 	return &at, nil
@@ -406,10 +406,10 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	template, ok := s.catalog.DatabaseByOID(c.Template)
 	if !ok {
-		return Result{Err: errConcurrentUpdate()}
+		return Result{Err: ErrConcurrentUpdate()}
 	}
 	if _, taken := s.catalog.DatabaseByOID(c.Database.OID); taken {
-		return Result{Err: errConcurrentUpdate()}
+		return Result{Err: ErrConcurrentUpdate()}
 	}
 	if _, taken := s.catalog.Database(c.Database.Name); taken {
 		return Result{Err: ErrExists(ClassDatabase, c.Database.Name)}
@@ -454,7 +454,7 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	v := open(s.catalog, c.OID)
 	if v == nil || v.d.Version != c.Expect {
-		return Result{Err: errConcurrentUpdate()}
+		return Result{Err: ErrConcurrentUpdate()}
 	}
 
 	info := v.d.DatabaseInfo

@@ -85,7 +85,7 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 	case !r.exclusive && r.seen != newest:
 		now, ok := r.over(table, newest)
 		if !ok {
-			return errConcurrentUpdate()
+			return ErrConcurrentUpdate()
 		}
 		t.modify(table)
 		r.seen = newest
@@ -126,7 +126,7 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 
 	rows, ok := r.over(table, committed)
 	if !ok {
-		return nil, errConcurrentUpdate()
+		return nil, ErrConcurrentUpdate()
 	}
 
 	return rows, nil
@@ -430,7 +430,7 @@ func (v RowsView) Over(table OID, committed *Rows) (*Rows, error) {
 
 	rows, ok := r.over(table, committed)
 	if !ok {
-		return nil, errConcurrentUpdate()
+		return nil, ErrConcurrentUpdate()
 	}
 
 	return rows, nil

@@ -106,7 +106,7 @@ func (t *Tx) put(writes ...Write) error {
 
 	v := open(t.view, t.database)
 	if v == nil {
-		return errConcurrentUpdate()
+		return ErrConcurrentUpdate()
 	}
 
 	for _, w := range writes {
@@ -134,7 +134,7 @@ func (t *Tx) errOutdatedCopy(k Key) *sqlstate.Error {
 		return sqlstate.New(sqlstate.ObjectInUse, "an object was changed by the statement that is changing it").
 			WithHint("Check whether the statement calls a function that runs DDL, and run that DDL separately.")
 	}
-	return errConcurrentUpdate().
+	return ErrConcurrentUpdate().
 		WithDetail("An object was changed or dropped after this statement had read it.").
 		WithHint("Retry the transaction.")
 }

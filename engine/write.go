@@ -2,9 +2,9 @@ package engine
 
 import "seqd/protocol/sqlstate"
 
-// errConcurrentUpdate returns the error for a transaction that conflicts with a concurrent change to the same
+// ErrConcurrentUpdate returns the error for a transaction that conflicts with a concurrent change to the same
 // objects or to objects that they refer to.
-func errConcurrentUpdate() *sqlstate.Error {
+func ErrConcurrentUpdate() *sqlstate.Error {
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 }
 
@@ -158,7 +158,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 		name = o.Name
 		_, taken = tableGet(v.c.databaseNames, name)
 		if _, ok := denseGet(v.c.databases, o.OID); !ok {
-			return errConcurrentUpdate() // another session dropped the database, and a Put cannot create one
+			return ErrConcurrentUpdate() // another session dropped the database, and a Put cannot create one
 		}
 
 	case *Schema:
@@ -168,13 +168,13 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 	case *Type:
 		name = o.Name
 		if _, ok := v.d.SchemaByOID(o.Schema); !ok {
-			return errConcurrentUpdate()
+			return ErrConcurrentUpdate()
 		}
 		_, taken = v.d.Type(o.Schema, name)
 
 	case *Function:
 		if _, ok := v.d.SchemaByOID(o.Schema); !ok {
-			return errConcurrentUpdate()
+			return ErrConcurrentUpdate()
 		}
 		if _, ok := v.d.Function(o.Schema, o.Name, o.InputTypes()); ok {
 			return ErrFunctionExists(o.Name)
@@ -184,7 +184,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 		var schema OID
 		schema, name = o.Where()
 		if _, ok := v.d.SchemaByOID(schema); !ok {
-			return errConcurrentUpdate()
+			return ErrConcurrentUpdate()
 		}
 		taken = v.d.relationNames.seek(v.d.RelationByOID, schema, name)
 	}
@@ -214,7 +214,7 @@ func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error
 				return err
 			}
 		case v.used(k, before[i]):
-			return errConcurrentUpdate()
+			return ErrConcurrentUpdate()
 		}
 	}
 
@@ -285,7 +285,7 @@ func (v *draft) checkObject(o Object) *sqlstate.Error {
 	}
 
 	if !v.refsExist(o) {
-		return errConcurrentUpdate()
+		return ErrConcurrentUpdate()
 	}
 
 	// Check for a membership cycle again at commit. One transaction may have granted role A to B while a concurrent

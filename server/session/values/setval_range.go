@@ -70,7 +70,7 @@ func (s *Caller) SetvalAsRange(
 				return err
 			}
 		}
-		return errConcurrentUpdate()
+		return engine.ErrConcurrentUpdate()
 	})
 
 	return result, ok, err

@@ -58,7 +58,7 @@ func (c changes) Put(o engine.Object) error {
 }
 
 func errConcurrentChange() *sqlstate.Error {
-	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update").
+	return engine.ErrConcurrentUpdate().
 		WithDetail("Another transaction changed or dropped an object that this statement depends on.").
 		WithHint("Retry the transaction.")
 }

@@ -113,7 +113,7 @@ func changeKeptKeys(s Session, function string, seq *engine.Sequence, change fun
 
 	db := tx.Database()
 	if db.HasKeysExtension() {
-		return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
+		return engine.ErrConcurrentUpdate()
 	}
 
 	kept := db.KeptKeys(seq.OID)
