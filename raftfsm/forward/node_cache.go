@@ -209,10 +209,10 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	return discarded
 }
 
-// invalidateCache discards the node cache and any refill in flight. It is called when a session gets a value
+// DiscardNodeCache discards the node cache and any refill in flight. It is called when a session gets a value
 // directly from the leader. The cached values are older than that value, so returning them later would break the
 // order.
-func (s *Sequence) invalidateCache() {
+func (s *Sequence) DiscardNodeCache() {
 	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -223,9 +223,6 @@ func (s *Sequence) invalidateCache() {
 	}
 	k.clear()
 }
-
-// DiscardNodeCache makes this node's later values follow a range that one of its sessions has received.
-func (s *Sequence) DiscardNodeCache() { s.invalidateCache() }
 
 // clear removes all values from the cache. k.mu must be held.
 func (k *nodeCache) clear() {
