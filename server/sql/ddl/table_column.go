@@ -389,23 +389,7 @@ func (k *columnMaker) setDefault(x parser.Expr, text string) error {
 func (k *columnMaker) defaultText(x parser.Expr, text string) *engine.Default {
 	pieces, sequences, ok := query.CanonicalDefault(x, k.s.Evaluator(), pgtypes.OID(k.c.Type), k.c.Typmod)
 	if !ok {
-		pieces, sequences = k.s.cutSequences(query.StoredAsWritten(k.s.Evaluator(), strings.TrimSpace(text), nil))
+		pieces, sequences = query.DefaultAsWritten(k.s.Evaluator(), strings.TrimSpace(text))
 	}
 	return &engine.Default{Pieces: pieces, Sequences: sequences}
-}
-
-// cutSequences splits the stored text of an expression at its references to sequences. It returns the text around
-// them, and the OIDs of the sequences.
-func (s *executor) cutSequences(text string) (pieces []string, sequences []engine.OID) {
-	const cut = "\x00" // SQL text cannot contain this character.
-
-	text = engine.ShowSequences(text, func(oid engine.OID) string {
-		if _, ok := s.Database().SequenceByOID(oid); !ok {
-			return engine.SequenceText(oid)
-		}
-		sequences = append(sequences, oid)
-		return cut
-	})
-
-	return strings.Split(text, cut), sequences
 }

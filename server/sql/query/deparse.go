@@ -53,8 +53,21 @@ func CanonicalDefault(
 	return strings.Split(d.b.String(), sequenceMark), sequences, !d.unknown
 }
 
-// sequenceMark is the placeholder for a sequence, at which CanonicalDefault splits the text. SQL text cannot contain
-// this character.
+// DefaultAsWritten is like StoredAsWritten, for a column default. Its results are those of CanonicalDefault.
+func DefaultAsWritten(s Session, written string) (pieces []string, sequences []engine.OID) {
+	text := engine.ShowSequences(StoredAsWritten(s, written, nil), func(oid engine.OID) string {
+		if _, ok := s.Database().SequenceByOID(oid); !ok {
+			return engine.SequenceText(oid)
+		}
+		sequences = append(sequences, oid)
+		return sequenceMark
+	})
+
+	return strings.Split(text, sequenceMark), sequences
+}
+
+// sequenceMark is the placeholder for a sequence, at which the text of a default is split. SQL text cannot contain this
+// character.
 const sequenceMark = "\x00"
 
 // TypeOf returns the type of a stored expression over a table's columns. It returns 0 if seqd cannot analyze the

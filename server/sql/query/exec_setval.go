@@ -80,7 +80,7 @@ func sumOfNextval(e expr) nestedCalls {
 
 // isExactNumber reports whether a type is an integer type or numeric.
 func isExactNumber(t pgtypes.OID) bool {
-	return t == pgtypes.Int8 || t == pgtypes.Int4 || t == pgtypes.Int2 || t == pgtypes.Numeric
+	return isInteger(t) || t == pgtypes.Numeric
 }
 
 // roundsIntegers reports whether a cast has a negative scale, as numeric(19, -2) does. The size of the block would then
