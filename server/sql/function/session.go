@@ -63,8 +63,8 @@ type ServerSession interface {
 	LastVal() (int64, error)
 	NextValRange(oid engine.OID, n int64) (first, last int64, err error)
 	SetVal(seq engine.OID, value int64, isCalled bool) (int64, error)
-	// SetValAsRange runs setval(seq, value(nextval(seq)), isCalled) atomically. If ok is false and there is no error, it
-	// has done nothing, and the caller must call NextVal and SetVal.
+	// SetValAsRange runs setval(seq, value(nextval(seq)), isCalled) atomically. If ok is false and there is no error, the
+	// caller must call NextVal and SetVal instead.
 	SetValAsRange(seq engine.OID, value engine.SetvalArgument, isCalled bool) (result int64, ok bool, err error)
 	// Advance implements seqd.advance.
 	Advance(seq engine.OID, value int64) (int64, error)
