@@ -17,10 +17,15 @@ func TestMergedBlockHasOnlyItsOwnValues(t *testing.T) {
 	failed := one(3, 7)
 	failed.Err = allocator.ErrBlocked
 
-	for name, third := range map[string]allocator.Fetch{"gap": one(4, 7), "other epoch": one(3, 8), "error": failed} {
+	for name, third := range map[string]allocator.Fetch{"gap": one(4, 7), "error": failed} {
 		got := mergeFetches([]allocator.Fetch{one(1, 7), one(2, 7), third})
 		if got.Err != nil || got.Block.First != 1 || got.Block.Last != 2 {
 			t.Errorf("%s: got %+v, want the values 1 and 2", name, got)
 		}
+	}
+
+	got := mergeFetches([]allocator.Fetch{one(1, 7), one(2, 7), one(3, 8), one(4, 8)})
+	if got.Err != nil || got.Epoch != 8 || got.Block.First != 3 || got.Block.Last != 4 {
+		t.Errorf("got %+v, want the values 3 and 4 of the later epoch", got)
 	}
 }

@@ -114,6 +114,12 @@ var seriesScenarios = map[string]func(r seriesRun, f seriesForm){
 		r.check(f.fetchAll(1025), numbers(301, 1325), "", 3)
 		r.usedUpTo(1325)
 	},
+	"CACHE rounds each request up": func(r seriesRun, f seriesForm) {
+		r.exec("ALTER SEQUENCE s CACHE 20")
+		r.check(f.fetchAll(1025), numbers(1, 1025), "", 2)
+		r.check(f.fetchAll(15), numbers(1026, 1040), "", 0)
+		r.check(f.fetchAll(1), numbers(1041, 1041), "", 1)
+	},
 	"one request for each fetch": func(r seriesRun, f seriesForm) {
 		fetch := messages{&pgproto3.Execute{Portal: "p", MaxRows: 4}, &pgproto3.Sync{}}
 		r.exec("BEGIN")
