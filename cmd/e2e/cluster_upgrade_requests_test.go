@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+// askEarlierRelease checks the requests that differ between this build and 1.0.0, in a cluster whose leader runs the
+// earlier release.
+func askEarlierRelease(t *testing.T, old string) {
+	const upgraded = 2
+
+	c := startVotersWith(t, seqdserver.ClusterOptions{Binary: old})
+	c.UseBinary(upgraded, "")
+	must.OK(t, errors.Join(c.Stop(upgraded), c.Restart(upgraded), c.AwaitVoters()))
+
+	sqltest.Eventually(t, "the first node leads", func() bool {
+		_, err := c.Command(0, "transfer", seqdserver.NodeID(0))
+		return err == nil
+	})
+
+	conns := connectAll(t, c)
+	for _, options := range []string{"CACHE 2", "CACHE 700", "CACHE 20 MAXVALUE 1010", "CACHE 7 MAXVALUE 100 CYCLE"} {
+		want := seriesOutcomes(conns[0], options)
+		if got := seriesOutcomes(conns[upgraded], options); got != want {
+			t.Errorf("%s: the follower has\n%s\nand the leader\n%s", options, got, want)
+		}
+	}
+
+	conns[0].Exec(sizingSchema)
+	for range 15 { // The backup needs several parts.
+		conns[0].Exec("SELECT " + newRequests + " FROM generate_series(1, 4000)")
+	}
+
+	for _, node := range []int{0, upgraded} {
+		for _, binary := range []string{old, seqdserver.BinaryForTest(t)} {
+			checkBackup(t, binary, c.Peer(node))
+		}
+	}
+}
+
+// seriesOutcomes describes the results of several series of a new sequence, and its position after each.
+func seriesOutcomes(conn *sqltest.Conn, options string) string {
+	conn.Exec("CREATE SEQUENCE series " + options)
+	defer conn.Exec("DROP SEQUENCE series")
+
+	var outcomes bytes.Buffer
+	for i, n := range []int{3, 21, 513, 40, 2000, 19} {
+		if i == 3 {
+			conn.Exec("SELECT setval('series', 50)")
+		}
+
+		values, err := sqltest.TryColumn[int64](conn, "SELECT nextval('series') FROM generate_series(1, $1::int)", n)
+		var sum int64
+		for _, v := range values {
+			sum += v
+		}
+
+		position := conn.Output("SELECT currval('series'), last_value FROM series")
+		fmt.Fprintf(&outcomes, "%d values with the sum %d, error %q, %s\n", len(values), sum, sqltest.Code(err), position)
+	}
+
+	return outcomes.String()
+}
+
+// checkBackup takes a backup with the given binary, and lets this build verify it.
+func checkBackup(t *testing.T, binary, node string) {
+	t.Helper()
+
+	dir := t.TempDir()
+	file := filepath.Join(dir, "backup")
+	backup := exec.CommandContext(t.Context(), binary, "backup", "--node", node, file)
+	backup.Env = proc.Environment()
+	if out, err := backup.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", backup, err, out)
+	}
+
+	info, err := os.Stat(file)
+	must.OK(t, err)
+	if info.Size() < 2<<20 {
+		t.Errorf("the backup has only %d bytes", info.Size())
+	}
+
+	seqdserver.RunForTest(t, "restore", "--dry-run", "--data-dir", filepath.Join(dir, "data"), file)
+}
