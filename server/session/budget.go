@@ -43,11 +43,11 @@ func (s *sliceSession) Interrupted() error {
 // need that time slice to finish.
 func (s *state) yieldCPU() { s.slice.Leave() }
 
-// handOffIfSlow frees the event loop at the start of a request if the CPUs are busy and the session's previous
-// request was not brief. The new request is probably similar, and could parse, allocate and assist the garbage
-// collector for milliseconds before it first checks the clock.
+// handOffIfSlow frees the event loop at the start of a request if the session's previous request was slow. The new
+// request is probably similar, and could parse, allocate and assist the garbage collector for milliseconds before it
+// first checks the clock.
 func (s *Session) handOffIfSlow() {
-	if s.ready && s.slice.WasSlow() && s.slice.Contended() {
+	if s.ready && s.slice.LikelySlow() {
 		s.conn.HandOff()
 		runtime.Gosched() // Let the new poller run first.
 	}

@@ -30,13 +30,19 @@ func TestRequestAfterSlowRequestStartsWithHandOff(t *testing.T) {
 		}
 	}
 
-	slow := simple("SELECT sum(g) FROM generate_series(1, 100000) g")
-	s.send(slow)
+	s.send(simple("SELECT sum(g) FROM generate_series(1, 1000000) g"))
+	expectHandOffs("after a long-running statement", 1)
+	expectHandOffs("after a brief request", 0)
+
+	// A large allocation makes a statement slow, but not long-running.
+	allocate := func() { s.timeSlice().Meter().Grow(1 << 20) }
+	allocate()
 	expectHandOffs("on an idle node", 0)
-	s.send(slow)
+
+	allocate()
 	node.NewTimeSlice(func() <-chan struct{} { return nil }).Enter()
 	expectHandOffs("on a busy node", 1)
-	expectHandOffs("after a brief request", 0)
+	expectHandOffs("after a brief request on a busy node", 0)
 }
 
 func TestLargeMessageTakesTimeSlice(t *testing.T) {
@@ -44,7 +50,7 @@ func TestLargeMessageTakesTimeSlice(t *testing.T) {
 	for size, want := range map[int64]bool{slowInput - 1: false, slowInput: true} {
 		s.account().input = size
 		_, _ = s.runGuarded(func() error {
-			if got := s.slice.WasSlow(); got != want {
+			if got := s.slice.LikelySlow(); got != want {
 				t.Errorf("a message of %d bytes counts as slow: %v, want %v", size, got, want)
 			}
 			return nil

@@ -30,6 +30,7 @@ var errNoMemory = errors.New("out of memory")
 func (s *session) Style() *pgtypes.Style    { return pgtypes.Default }
 func (s *session) Catalog() *engine.Catalog { return nil }
 func (s *session) Meter() *meter.Meter      { return &s.meter }
+func (s *session) BeforeAllocation(int)     {}
 func (s *session) Pause() error             { return nil }
 func (s *session) Account() meter.Account   { return s }
 func (s *session) Take(int) error           { return errNoMemory }

@@ -62,10 +62,19 @@ const (
 // the statement waits for its turn as a long-running statement. It then neither delays the connections that share its
 // thread, nor holds memory while it waits. If the CPUs are busy, a smaller copy still hands off the event loop.
 func (t *TimeSlice) BeforeCopy(bytes int) {
-	switch {
-	case bytes >= slowCopy:
+	if bytes >= slowCopy {
 		t.Enter()
-	case bytes >= noticeableCopy && t.Contended():
+	}
+	t.beforeAllocation(bytes)
+}
+
+// beforeAllocation hands off the event loop if an allocation would delay other connections. Clearing the memory and
+// assisting the garbage collector cannot be interrupted. It never waits for a slot, because the statement may be short.
+func (t *TimeSlice) beforeAllocation(bytes int) {
+	if t == nil {
+		return
+	}
+	if bytes >= slowCopy || (bytes >= noticeableCopy && t.contended()) {
 		t.notify()
 	}
 }

@@ -21,6 +21,7 @@ type Node struct {
 	cached         atomic.Int64 // Bytes of caches that sessions can rebuild; included in used.
 	unallocated    atomic.Int64 // Bytes of requests that are waiting for room; included in used.
 	gate           gate
+	offers         offers
 	nap            func(time.Duration) // Pauses a long-running statement; nil unless there is only one CPU.
 	unowned        SessionAccount
 	heap           atomic.Pointer[backstop] // Nil until WatchHeap is called.
@@ -50,6 +51,7 @@ type Node struct {
 // processors is the number of CPUs.
 func NewNode(statement, all int64, processors int) *Node {
 	n := &Node{statement: statement, all: all, gate: newGate(processors), runGC: runtime.GC}
+	n.offers.yield = yieldThread
 	if processors == 1 {
 		n.nap = nap
 	}

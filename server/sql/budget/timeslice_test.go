@@ -71,7 +71,7 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 	})
 
 	ts.BeforeCopy(noticeableCopy)
-	if ts.WasSlow() {
+	if ts.notified {
 		t.Fatal("a statement on an idle node handed off the event loop")
 	}
 
@@ -80,7 +80,7 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 		ts.Begin()
 		ts.BeforeCopy(noticeableCopy)
 		first += len(polled)
-		if !ts.WasSlow() {
+		if !ts.LikelySlow() {
 			t.Fatal("the copy did not notify the session")
 		}
 		<-polled

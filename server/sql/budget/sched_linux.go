@@ -33,3 +33,6 @@ func awaitKernelTimer(d time.Duration) error {
 	_, err = timer.Read(expirations[:])
 	return err
 }
+
+// yieldThread offers the core to other threads. The Go runtime makes the same system call, so sandboxes allow it.
+func yieldThread() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
