@@ -535,11 +535,17 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 // order changes the sequence's order setting.
 func (s *Sequence) order(t testing.TB, order engine.Order) {
 	t.Helper()
+	s.alter(t, func(def *engine.Sequence) { def.Order = order })
+}
+
+// alter changes the sequence's definition, and keeps its position.
+func (s *Sequence) alter(t testing.TB, change func(*engine.Sequence)) {
+	t.Helper()
 
 	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
 	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
-	next.Order = order
+	change(&next)
 
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}
 	_, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}})

@@ -182,6 +182,33 @@ func TestSetValDuringSeries(t *testing.T) {
 	})
 }
 
+// TestCacheGrowsDuringSeries checks that a request for many small fetches takes only one if CACHE grows before the
+// leader receives it.
+func TestCacheGrowsDuringSeries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cache = 1_000_000
+
+		c := newCluster(t, 2, nil)
+		var s *Sequence
+		c.intercept(kindNext, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			s.alter(t, func(def *engine.Sequence) { def.Params.Cache = cache })
+			return send()
+		})
+
+		c.lead(0)
+		s = c.nodes[0].create(t, "s", func(p *sequence.Params) { p.Cache = 2 })
+
+		block, _, err := s.at(t, c.nodes[1]).NextBlock(t.Context(), 1, seriesBatch)
+		must.OK(t, err)
+		position, err := s.Position(t.Context())
+		must.OK(t, err)
+
+		if block.Count() != cache || position.State.LastValue != cache {
+			t.Errorf("got %+v, and the sequence is at %d, want one fetch", block, position.State.LastValue)
+		}
+	})
+}
+
 // TestFailoverDuringSeries checks that a series repeats no value if the leader changes, whether or not the reply of the
 // old leader arrives.
 func TestFailoverDuringSeries(t *testing.T) {
