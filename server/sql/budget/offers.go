@@ -41,5 +41,5 @@ func (o *offers) offer(elapsed time.Duration) {
 
 	began := clock()
 	o.yield()
-	o.debt.Add(int64(clock() - began))
+	o.debt.Add(int64(min(clock()-began, maxOfferDebt))) // The process may have been paused.
 }

@@ -78,9 +78,11 @@ func TestOffersResumeAfterLoad(t *testing.T) {
 	testOffers(t, func(r *offerRun) {
 		r.takes = 4 * time.Millisecond
 		r.run(time.Second)
+		r.takes = time.Minute // The process is paused.
+		r.run(200 * time.Millisecond)
 
 		r.takes = time.Microsecond
-		r.run(200 * time.Millisecond)
+		r.run(500 * time.Millisecond)
 		if r.run(100 * time.Millisecond); r.count < 990 {
 			t.Errorf("a statement of 100 ms made only %d offers on a machine that is idle again", r.count)
 		}
