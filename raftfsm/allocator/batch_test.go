@@ -3,6 +3,7 @@ package allocator
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -208,6 +209,27 @@ func BenchmarkNextBatch64(b *testing.B) {
 		s.NextBatch(context.Background(), owners, out)
 		if out[63].Err != nil {
 			b.Fatal(out[63].Err)
+		}
+	}
+}
+
+// TestBatchLimitsEachSession checks that only a session with too many fetches ends a batch.
+func TestBatchLimitsEachSession(t *testing.T) {
+	for _, c := range []struct {
+		cache  int64
+		owners []uint64
+		served int
+	}{
+		{1024, []uint64{1, 2, 3}, 3},
+		{1023, []uint64{1, 1, 2, 2}, 4},
+		{1024, []uint64{1, 2, 2, 3}, 2},
+		{1, slices.Repeat([]uint64{1}, 1024), 1024}, // The largest request of an earlier release.
+	} {
+		s := newFakeLog(t, DefaultPrelogMax, nil).create("s", func(p *sequence.Params) { p.Cache = c.cache })
+		for i, f := range batch(t.Context(), s, c.owners...) {
+			if (i < c.served && f.Err != nil) || (i >= c.served && f.Err != ErrBlocked) {
+				t.Fatalf("CACHE %d: fetch %d has the error %v, want %d served", c.cache, i, f.Err, c.served)
+			}
 		}
 	}
 }
