@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Linux often queues a thread that wakes up behind a running one, even while another core is idle. The poller or a local
-// client then waits for the next timer tick, which can be 4 ms away. A slow statement therefore offers its core to
-// other threads at short intervals. Lowering the statement's priority instead would delay every call that needs a mutex
-// that it holds.
+// Linux often queues a thread that wakes up behind a running one, even while another core is idle. The poller or a
+// local client then waits for the next timer tick, which can be 4 ms away. A slow statement therefore offers its core
+// to other threads at short intervals. Lowering the statement's priority instead would delay every call that needs a
+// mutex that it holds.
 const (
 	// firstOffer is the run time after which a statement makes offers. A shorter statement should finish, instead of
 	// waiting behind other threads.

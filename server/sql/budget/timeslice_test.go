@@ -34,6 +34,18 @@ func TestEnterNotifiesSession(t *testing.T) {
 	}
 }
 
+// A statement takes a slot twice if it arrives in a large message, and LikelySlow is called in between.
+func TestLongStatementPredictsOnlyTheNextOne(t *testing.T) {
+	ts := NewNode(1, 1, 2).NewTimeSlice(func() <-chan struct{} { return nil })
+	for range 2 {
+		ts.Enter()
+		ts.Leave()
+		if !ts.LikelySlow() || ts.LikelySlow() {
+			t.Fatal("LikelySlow must be true exactly once after a long-running statement")
+		}
+	}
+}
+
 // A function that only calls its Meter must take turns with other long-running statements.
 func TestMeterSharesSlot(t *testing.T) {
 	node := NewNode(1, 1, 2)
