@@ -138,7 +138,6 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
 	// signals each node exactly once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed.
 
 	pipe, err := n.StderrPipe()
 	if err != nil {
@@ -169,6 +168,7 @@ func trialNodeArgs(c *config.Trial, i int, name, dataDir string) []string {
 		"--join", strings.Join(peers, ","),
 		"--bootstrap-expect", fmt.Sprint(trialNodes),
 		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
+		proc.ParentFlag(),
 
 		// A temporary cluster is always new, and must not take over an archive.
 		"--existing-cluster=false",

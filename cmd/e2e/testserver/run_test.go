@@ -153,6 +153,22 @@ func TestPsqlIsTheDefault(t *testing.T) {
 	}
 }
 
+func TestInitReadsTheCallersDescriptors(t *testing.T) {
+	t.Parallel()
+
+	third, err := os.Open(write(t, "schema.sql", "SELECT setval('s', 7);"))
+	must.OK(t, err)
+	defer third.Close()
+
+	cmd := command(t, "--init", "/dev/stdin", "--init", "/dev/fd/3", "--",
+		pgserver.Program(t, "psql"), "-XAtc", "SELECT nextval('s')")
+	cmd.Stdin = strings.NewReader("CREATE SEQUENCE s;")
+	cmd.ExtraFiles = []*os.File{third}
+	if got, want := run(t, cmd), (result{stdout: "8\n"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func TestIDsNeedADisposableServer(t *testing.T) {
 	for _, flags := range []string{"--data-dir " + t.TempDir(), "--ephemeral --join 127.0.0.1:1",
 		"--ephemeral --archive postgresql://127.0.0.1:1/archive"} {

@@ -186,3 +186,27 @@ func TestInterruptedCommandInterruptsTheCaller(t *testing.T) {
 		t.Errorf("got %v, want death by SIGINT", cmd.ProcessState)
 	}
 }
+
+// TestServerEndsDuringInit kills seqd run while its server waits for the rest of a script.
+func TestServerEndsDuringInit(t *testing.T) {
+	t.Parallel()
+
+	script, unfinished, err := os.Pipe()
+	must.OK(t, err)
+	defer script.Close()
+	defer unfinished.Close()
+
+	home := t.TempDir()
+	cmd := command(t, "--init", "/dev/stdin", "--", "true")
+	cmd.Env = append(cmd.Env, "HOME="+home)
+	cmd.Stdin = script
+	must.OK(t, cmd.Start())
+
+	// This is more than a pipe holds, so the server has begun to read when the call returns.
+	_, err = unfinished.WriteString(strings.Repeat("-- comment\n", 200_000))
+	must.OK(t, err)
+
+	must.OK(t, cmd.Process.Kill())
+	_ = cmd.Wait() // The error is the signal.
+	sqltest.Eventually(t, "the server has exited", func() bool { return !serverIsLeft(home) })
+}

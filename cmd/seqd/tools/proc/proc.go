@@ -29,9 +29,9 @@ type Process struct {
 	onLine func(string)
 }
 
-// Start starts cmd and collects its stdout and stderr. If onLine is not nil, it is called with each line. The
-// signal argument is sent to the child if this process exits first. If cmd.Stderr is set, it receives a copy of all
-// output.
+// Start starts cmd and collects its stdout and stderr. If onLine is not nil, it is called with each line. On Linux, the
+// signal argument, unless it is 0, is sent to the child if this process exits first. If cmd.Stderr is set, it receives
+// a copy of all output.
 func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{}), onLine: onLine}
 	pr, pw := io.Pipe()

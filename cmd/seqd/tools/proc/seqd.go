@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -23,9 +24,9 @@ func ReadyAddress(line string) string {
 	return ""
 }
 
-// StartSeqd starts a seqd process, setting its environment variables to the result of Environment(). The child is
-// killed if this process exits first. When the server is ready, the address on which it accepts clients is sent on
-// the returned channel.
+// StartSeqd starts a seqd process, setting its environment variables to the result of Environment(). On Linux, the
+// child is killed if this process exits first. When the server is ready, the address on which it accepts clients is
+// sent on the returned channel.
 func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	cmd.Env = Environment()
 	addr := make(chan string, 1)
@@ -40,6 +41,10 @@ func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 
 	return p, addr, err
 }
+
+// ParentFlag returns the flag of "seqd serve" that makes a child of this process stop when this process exits. Unlike
+// DiesWithParent, it works on every platform.
+func ParentFlag() string { return "--parent-pid=" + strconv.Itoa(os.Getpid()) }
 
 // Environment returns the environment for a seqd child process. It is this process's environment without the SEQD_
 // variables, plus SEQD_SOCKET_DIR=off. That setting stops the server from creating a Unix socket in a system

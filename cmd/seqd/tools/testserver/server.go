@@ -37,7 +37,7 @@ func startServer(flags []string) (*server, error) {
 
 	cmd := exec.Command(self, slices.Concat([]string{
 		"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
-		"--socket-dir=off", "--log-level=warn",
+		"--socket-dir=off", "--log-level=warn", proc.ParentFlag(),
 	}, flags)...)
 
 	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
@@ -53,7 +53,7 @@ func startServer(flags []string) (*server, error) {
 	var skipped skips
 	isReady := false
 
-	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
+	s.Process, err = proc.Start(cmd, 0, func(line string) {
 		switch address := proc.ReadyAddress(line); {
 		case isReady:
 		case address != "":

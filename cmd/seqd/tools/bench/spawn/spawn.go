@@ -132,7 +132,7 @@ func freePort(chosen string) (addr string, err error) {
 
 func (s *Servers) start(ctx context.Context, n *node) error {
 	args := []string{"serve", "--listen", n.sql, "--data-dir", filepath.Join(s.dir, n.name),
-		"--node-id", n.name, "--log-level", "warn"}
+		"--node-id", n.name, "--log-level", "warn", proc.ParentFlag()}
 	if n.peer == "" {
 		args = append(args, "--cluster-listen", "off")
 	} else {
