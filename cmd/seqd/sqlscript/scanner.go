@@ -22,6 +22,7 @@ type statement struct {
 	copyIn, copyOut bool // The statement is COPY FROM STDIN or COPY TO STDOUT.
 	// warning describes the first unquoted name that has an invisible character.
 	warning error
+	down    bool // The statement begins in the down half of a migration.
 }
 
 // scanner splits a script into statements as psql does. It holds one statement in memory at a time.
@@ -31,6 +32,7 @@ type scanner struct {
 	line int
 	// backslashes is true if ordinary string constants have backslash escapes (standard_conforming_strings = off).
 	backslashes bool
+	down        bool // The unread text begins in the down half of a migration.
 }
 
 func newScanner(r io.Reader) *scanner { return &scanner{in: bufio.NewReaderSize(r, 64<<10)} }
@@ -105,18 +107,22 @@ func (s *scanner) next() (statement, error) {
 			n := lineLength(s.rest)
 			l.command = strings.TrimSpace(s.rest[:n])
 			s.rest = s.rest[n:]
+			l.down = s.down
 			return l.result(), nil
 		}
 
-		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") &&
-			hiddenLine.MatchString(s.rest) {
-			return statement{}, errLineEnds
+		if outside && strings.HasPrefix(s.rest, "--") {
+			if !strings.ContainsAny(s.rest, "\r\n") && hiddenLine.MatchString(s.rest) {
+				return statement{}, errLineEnds
+			}
+			s.down = isDownAfter(s.rest[:lineLength(s.rest)], s.down)
 		}
 
 		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
 		n, blank := l.token(s.rest, s.backslashes)
 		if l.text.Len() == 0 {
 			l.line = s.line
+			l.down = s.down
 		}
 		if l.text.Len() > 0 || !blank {
 			l.text.WriteString(s.rest[:n])

@@ -3,6 +3,7 @@
 package sqlscript
 
 import (
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -30,6 +31,8 @@ type Session struct {
 	Failed      func(error)
 	// Warn, if set, receives warnings about invisible characters in a script.
 	Warn func(line int, warning error)
+	// BeforeDown, if set, is called before the first statement of a script that belongs to the down half of a migration.
+	BeforeDown func(script string, line int)
 	// RejectTruncated makes it an error if the script ends before the line `\.` that terminates the rows of a COPY.
 	RejectTruncated bool
 
@@ -93,11 +96,19 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 	s.files = append(s.files, name)
 	defer func() { s.files = s.files[:len(s.files)-1] }()
 
-	for script := newScanner(r); ; {
+	script := newScanner(r)
+	script.down = isDownFile(name)
+	beforeDown := s.BeforeDown
+
+	for {
 		script.backslashes = s.conn.ParameterStatus("standard_conforming_strings") == "off"
 		st, err := script.next()
 		if err == io.EOF {
 			return nil
+		}
+		if st.down && beforeDown != nil {
+			beforeDown(name, cmp.Or(st.line, script.line))
+			beforeDown = nil
 		}
 		if err == nil {
 			err = s.execute(ctx, st, script)

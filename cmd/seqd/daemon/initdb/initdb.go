@@ -11,9 +11,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -153,57 +150,14 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 		logger.Warn("initialization script contains an invisible character", "line", line, "hint", warning)
 	}
 
+	s.BeforeDown = func(script string, line int) {
+		i.logger.Warn("initialization script runs the down half of a migration", "file", script, "line", line,
+			"hint", "run such migrations with their own tool, or pass only their up halves to --init")
+	}
+
 	s.Failed = func(err error) {
 		logger.Warn("initialization script continues after an error, because it turned ON_ERROR_STOP off", "error", err)
 	}
 
 	return s
-}
-
-// unsupportedSuffixes identifies the files that the postgres image runs, but seqd cannot run.
-var unsupportedSuffixes = []string{".sh", ".sql.xz", ".sql.zst"}
-
-// findScripts returns the scripts that the given files and directories contain, in the order in which they run.
-func findScripts(paths []string, logger *slog.Logger) (scripts []string, err error) {
-	for _, path := range paths {
-		info, err := os.Stat(path)
-		if err != nil {
-			return nil, fmt.Errorf("--init: %w", err)
-		}
-
-		files := []string{path}
-		if info.IsDir() {
-			if files, err = visibleFiles(path); err != nil {
-				return nil, fmt.Errorf("--init: %w", err)
-			}
-		}
-
-		for _, file := range files {
-			ends := func(suffix string) bool { return strings.HasSuffix(file, suffix) }
-			switch {
-			case slices.ContainsFunc(unsupportedSuffixes, ends):
-				return nil, fmt.Errorf("%s: this type of initialization script is not supported; put its statements in a .sql or .sql.gz file", file)
-			case !info.IsDir(), ends(".sql"), ends(".sql.gz"):
-				scripts = append(scripts, file)
-			default:
-				logger.Warn("ignoring file that is not an initialization script",
-					"file", file, "hint", "the name of a script must end in .sql or .sql.gz")
-			}
-		}
-	}
-
-	return scripts, nil
-}
-
-// visibleFiles returns the paths of a directory's entries, sorted by name. It omits names that start with a dot,
-// such as the links that Kubernetes creates in a ConfigMap volume.
-func visibleFiles(dir string) (files []string, err error) {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") {
-			files = append(files, filepath.Join(dir, e.Name()))
-		}
-	}
-
-	return files, err
 }
