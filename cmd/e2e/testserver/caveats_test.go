@@ -1,9 +1,12 @@
 package testserver
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 )
 
@@ -57,6 +60,55 @@ func TestCaveats(t *testing.T) {
 			}
 			if (got.status != 0) != (name == "recreate default") {
 				t.Errorf("got %+v", got)
+			}
+		})
+	}
+}
+
+// TestMigrationDirectories checks that --init runs the same scripts whether or not it warns.
+func TestMigrationDirectories(t *testing.T) {
+	psql := pgserver.Program(t, "psql")
+	const up, down = "CREATE TABLE users (id int);\n", "DROP TABLE IF EXISTS users;\n"
+	const goose = "-- +goose Up\n" + up + "-- +goose Down\n" + down + down
+
+	for name, c := range map[string]struct {
+		files   map[string]string
+		created bool
+		want    string
+	}{
+		"goose": {files: map[string]string{"1.sql": goose, "2.sql": goose},
+			want: "ran the down half of a migration (file=db/1.sql line=4, and 1 more)"},
+		"included": {files: map[string]string{"all.sql": `\ir parts/1.sql`, "parts/1.sql": goose},
+			want: "ran the down half of a migration (file=db/parts/1.sql line=4)"},
+		"golang-migrate": {files: map[string]string{"1.down.sql": down, "1.up.sql": up}, created: true,
+			want: "ran the down half of a migration (file=db/1.down.sql line=1)"},
+		"Prisma": {files: map[string]string{"1/migration.sql": up, "migration_lock.toml": ""},
+			want: "does not run the scripts in subdirectories (directory=db example=db/1/migration.sql)"},
+		"above Prisma's": {files: map[string]string{"migrations/1/migration.sql": up}, want: "in subdirectories"},
+
+		"empty down half":     {files: map[string]string{"1.sql": "-- migrate:up\n" + up + "-- migrate:down\n"}, created: true},
+		"empty down file":     {files: map[string]string{"1.down.sql": "-- Nothing.\n", "1.up.sql": up}, created: true},
+		"scripts on top too":  {files: map[string]string{"1.sql": up, "old/1.sql": goose}, created: true},
+		"hidden subdirectory": {files: map[string]string{".git/1.sql": up, "notes/README": ""}},
+		"empty":               {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			cmd := command(t, "--init", "db", "--", psql, "-XAtc", "SELECT to_regclass('users')")
+			must.OK(t, os.Mkdir(filepath.Join(cmd.Dir, "db"), 0o700))
+			for file, text := range c.files {
+				file = filepath.Join(cmd.Dir, "db", file)
+				must.OK(t, os.MkdirAll(filepath.Dir(file), 0o700))
+				must.OK(t, os.WriteFile(file, []byte(text), 0o600))
+			}
+
+			got := run(t, cmd)
+			if got.status != 0 || (got.stdout == "users\n") != c.created {
+				t.Errorf("got %+v; the table should exist: %t", got, c.created)
+			}
+			if strings.Count(got.stderr, "\n") != min(len(c.want), 1) || !strings.Contains(got.stderr, c.want) {
+				t.Errorf("got %+v, want a line with %q", got, c.want)
 			}
 		})
 	}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"seqd/cmd/seqd/config"
@@ -154,13 +153,8 @@ func sessionDefaults(cfg *config.Serve) []settings.Parameter {
 		})
 	}
 
-	for line := range strings.Lines(strings.Join(cfg.Set, "\n")) { // SEQD_SET holds one assignment per line.
-		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(line) != "" {
-			defaults = append(defaults, settings.Parameter{
-				Name:  strings.TrimSpace(name),
-				Value: strings.TrimSpace(value),
-			})
-		}
+	for name, value := range config.Assignments(cfg.Set) {
+		defaults = append(defaults, settings.Parameter{Name: name, Value: value})
 	}
 
 	return defaults

@@ -25,6 +25,9 @@ var (
 	scriptMessage = regexp.MustCompile(`msg="message from initialization script".* message=("(?:\\.|[^"\\])*")`)
 	// skipCause matches the text of a warning about something that was skipped. The submatch is the cause.
 	skipCause = regexp.MustCompile(`^(.+?): (?:the affected|the database is|statements that|views that|columns of)`)
+	// downLine and nestedLine match the warnings about migrations that are not meant for --init. The submatch says where.
+	downLine   = regexp.MustCompile(`msg="initialization script runs the down half of a migration" (file=.*) hint=`)
+	nestedLine = regexp.MustCompile(`msg="ignoring the initialization scripts in subdirectories" (directory=.*) hint=`)
 )
 
 const (
@@ -33,39 +36,64 @@ const (
 	recreatedDefault = `msg="a client tried to recreate the default database"`
 )
 
-// skips collects from the server log what the scripts of --init have skipped.
-type skips struct {
-	found  bool
-	causes []string // They are missing if a script has turned warnings off.
+// scriptLog collects what the server log says about the scripts of --init.
+type scriptLog struct {
+	hasSkipped bool
+	causes     []string // They are missing if a script has turned warnings off.
+	down       []string // Where each down half of a migration starts.
+	nested     []string // The directories that have scripts only in subdirectories.
 }
 
 // read examines a line that the server has logged before it became ready.
-func (s *skips) read(line string) {
-	s.found = s.found || skippedLine.MatchString(line) || strings.Contains(line, scriptFailed)
+func (s *scriptLog) read(line string) {
+	s.hasSkipped = s.hasSkipped || skippedLine.MatchString(line) || strings.Contains(line, scriptFailed)
 	if m := scriptMessage.FindStringSubmatch(line); m != nil {
 		text, _ := strconv.Unquote(m[1])
 		if cause := skipCause.FindStringSubmatch(text); cause != nil && !slices.Contains(s.causes, cause[1]) {
 			s.causes = append(s.causes, cause[1])
 		}
 	}
+
+	if m := downLine.FindStringSubmatch(line); m != nil {
+		s.down = append(s.down, m[1])
+	}
+	if m := nestedLine.FindStringSubmatch(line); m != nil {
+		s.nested = append(s.nested, m[1])
+	}
 }
 
-// caveat describes what was skipped, or returns "" if nothing was.
-func (s *skips) caveat() string {
-	if !s.found {
+// skipped describes what was skipped, or returns "" if nothing was.
+func (s *scriptLog) skipped() string {
+	if !s.hasSkipped {
 		return ""
 	}
+	return "--init skipped parts of the schema" + firstOf(s.causes) +
+		"; test those on PostgreSQL. To list them, replace the command with false"
+}
 
-	example := ""
-	switch {
-	case len(s.causes) == 1:
-		example = " (" + s.causes[0] + ")"
-	case len(s.causes) > 1:
-		example = fmt.Sprintf(" (%s, and %d more)", s.causes[0], len(s.causes)-1)
+// misfits describes the migrations that --init has not run as their tool would.
+func (s *scriptLog) misfits() (warnings []string) {
+	const remedy = `; omit --init, and run your migration tool first, as in "seqd run -- sh -c 'MIGRATE && TEST'"`
+	if s.down != nil {
+		warnings = append(warnings, "--init ran the down half of a migration"+firstOf(s.down)+remedy)
+	}
+	if s.nested != nil {
+		warnings = append(warnings, "--init does not run the scripts in subdirectories"+firstOf(s.nested)+remedy)
 	}
 
-	return "--init skipped parts of the schema" + pgsql.Printable(example) +
-		"; test those on PostgreSQL. To list them, replace the command with false"
+	return warnings
+}
+
+// firstOf returns the first item and the number of the others, in parentheses. It returns "" for an empty list.
+func firstOf(items []string) string {
+	switch len(items) {
+	case 0:
+		return ""
+	case 1:
+		return pgsql.Printable(" (" + items[0] + ")")
+	}
+
+	return pgsql.Printable(fmt.Sprintf(" (%s, and %d more)", items[0], len(items)-1))
 }
 
 // merged returns one variable for each of the databases that the environment names, if there are several.
@@ -103,8 +131,8 @@ func mergedDatabases(variables []string) string {
 }
 
 // recreatedDatabase returns the remedy if a client has tried to recreate the default database, and "" otherwise.
-func recreatedDatabase(log string) string {
-	if !strings.Contains(log, recreatedDefault) {
+func recreatedDatabase(log *serverLog) string {
+	if !log.recreated {
 		return ""
 	}
 	return `the command cannot recreate the database "postgres" while it is connected to it; pass --database NAME to seqd run`

@@ -31,7 +31,7 @@ const (
 )
 
 // Run runs the command and returns the exit status for this process. It writes to errOut only if something fails, if
-// the command can reach a real server, or if the result proves less than it seems.
+// the command can reach a real server, if the result proves less than it seems, or if --set asks for a log.
 func Run(c *config.Run, errOut io.Writer) int {
 	words := []string(c.Command)
 	if len(words) == 0 {
@@ -54,7 +54,8 @@ func Run(c *config.Run, errOut io.Writer) int {
 	sources := newSources(os.Environ(), files.strict)
 	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
 
-	server, err := startServer(c.ServerFlags)
+	requested, ineffective := requestedMessages(c.Set)
+	server, err := startServer(c.ServerFlags, requested, errOut)
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: cannot start the temporary server: %v\n", err)
 		return exitServerFailed
@@ -66,11 +67,13 @@ func Run(c *config.Run, errOut io.Writer) int {
 
 	var skipped string
 	select {
-	case start := <-server.ready:
+	case start := <-server.log.ready:
 		to.port = strings.TrimPrefix(start.address, host+":")
-		skipped = start.skipped
+		skipped = start.scripts.skipped()
+		warn(errOut, append(ineffective, start.scripts.misfits()...))
 	case <-server.Done():
-		fmt.Fprintf(errOut, "%s\nseqd: the temporary server did not start, so %q was not run\n", server.log(), words[0])
+		fmt.Fprintf(errOut, "%s\nseqd: the temporary server did not start, so %q was not run\n", server.log.text(),
+			words[0])
 		return exitServerFailed
 	case sig := <-signals.caught:
 		return exitSignaled + int(sig.(syscall.Signal))
@@ -163,17 +166,20 @@ func runCommand(command *exec.Cmd, signals *relay) (int, error) {
 func report(s *server, at address, status int, caveats []string, errOut io.Writer) int {
 	select {
 	case <-s.Done():
-		fmt.Fprintf(errOut, "%s\nseqd: the temporary server exited while the command was running\n", s.log())
+		fmt.Fprintf(errOut, "%s\nseqd: the temporary server exited while the command was running\n", s.log.text())
 		return cmp.Or(status, exitServerFailed)
 	default:
 	}
 
 	if status == 0 {
 		caveats = append(caveats, unusedServer(s, at))
+		if s.log.requested != nil {
+			s.flushLog()
+		}
 	} else {
 		s.flushLog()
-		caveats = append(caveats, recreatedDatabase(s.Tail()))
-		if log := s.log(); log != "" {
+		caveats = append(caveats, recreatedDatabase(s.log))
+		if log := s.log.text(); log != "" {
 			fmt.Fprintf(errOut, "seqd: the temporary server logged:\n%s\n", log)
 		}
 	}

@@ -2,6 +2,7 @@ package testserver
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -18,26 +19,27 @@ import (
 // server is the temporary server.
 type server struct {
 	*proc.Process
-	ready       chan started
+	log         *serverLog
 	ownSessions int // Number of sessions that ask has opened.
 }
 
 // started describes a server that has become ready.
 type started struct {
 	address string
-	skipped string // The result of skips.caveat.
+	scripts scriptLog
 }
 
-// startServer starts an ephemeral server.
-func startServer(flags []string) (*server, error) {
+// startServer starts an ephemeral server, and copies the requested messages of its log to out.
+func startServer(flags, requested []string, out io.Writer) (*server, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 
+	s := &server{log: &serverLog{requested: requested, out: out, ready: make(chan started, 1)}}
 	cmd := exec.Command(self, slices.Concat([]string{
 		"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
-		"--socket-dir=off", "--log-level=warn", proc.ParentFlag(),
+		"--socket-dir=off", "--log-level=" + s.log.level(), proc.ParentFlag(),
 	}, flags)...)
 
 	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
@@ -49,21 +51,7 @@ func startServer(flags []string) (*server, error) {
 	cmd.Stdin = os.Stdin // for --init /dev/stdin
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 
-	s := &server{ready: make(chan started, 1)}
-	var skipped skips
-	isReady := false
-
-	s.Process, err = proc.Start(cmd, 0, func(line string) {
-		switch address := proc.ReadyAddress(line); {
-		case isReady:
-		case address != "":
-			isReady = true
-			s.ready <- started{address, skipped.caveat()}
-		default:
-			skipped.read(line)
-		}
-	})
-
+	s.Process, err = proc.Start(cmd, 0, s.log.read)
 	return s, err
 }
 
@@ -81,6 +69,9 @@ func (s *server) ask(a address, f func(context.Context, *pgx.Conn) error) error 
 		"statement_timeout":             "0",
 		"idle_session_timeout":          "0",
 		"role":                          "none",
+	}
+	if s.log.requested != nil { // The user wants to see only the command's statements.
+		config.RuntimeParams["options"] = "-c log_statement=none -c log_duration=off -c log_min_duration_statement=-1"
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
@@ -102,12 +93,5 @@ const flushTimeout = time.Second
 // flushLog stops the server, which then writes the messages that it has queued.
 func (s *server) flushLog() {
 	_ = s.Stop(syscall.SIGTERM, flushTimeout) // A server that takes longer is killed.
-}
-
-// log returns the end of the server log, without the lines that report prints in its own words.
-func (s *server) log() string {
-	lines := slices.DeleteFunc(strings.Split(s.Tail(), "\n"), func(line string) bool {
-		return proc.ReadyAddress(line) != "" || strings.Contains(line, recreatedDefault)
-	})
-	return strings.Join(lines, "\n")
+	<-s.Done()
 }
