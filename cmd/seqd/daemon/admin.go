@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/daemon/console"
+	"seqd/cmd/seqd/machine"
 	"seqd/protocol/logsink"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
@@ -88,7 +89,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusalAuditor, claim *
 // in x.
 func (w *adminServer) attach(x *runningServer) {
 	if w != nil {
-		x.memory = availableMemory("/")
+		x.memory = availableMemory(machine.Memory(), "/")
 		x.storage.read = func() storageState { return readStorage(x.node) }
 		w.current.Store(x)
 	}
