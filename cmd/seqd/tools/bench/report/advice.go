@@ -61,6 +61,7 @@ type advice struct {
 	Target, What, Verdict string
 	Inconclusive          bool
 	Facts                 []fact
+	Statement             string // The SQL that applies the verdict; empty if that is inconclusive.
 }
 
 // advice returns the recommendation for each target.
@@ -75,6 +76,9 @@ func (v *page) advice() []advice {
 			a.Verdict = v.headline(d)
 			a.Inconclusive = d.certainty < narrowed
 			a.Facts = slices.Concat(v.otherRuns(d), v.explain(d), v.exceptions(d))
+			if !a.Inconclusive {
+				a.Statement = "ALTER SEQUENCE your_sequence " + v.cache(d, d.size) + ";"
+			}
 		case t.Problem != "":
 			a.Facts = []fact{
 				{"Reason", "The target could not be measured completely."},

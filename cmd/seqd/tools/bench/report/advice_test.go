@@ -57,6 +57,21 @@ func keep(f func(result.Sample) bool) func(*result.Run) {
 }
 
 // TestTargetsAreDescribed checks that a report for people says what runs at an address, and that files keep the name.
+// TestSizesHaveNoSeparator covers the tables, the text and the plots, which the page contains.
+func TestSizesHaveNoSeparator(t *testing.T) {
+	r := decidedRun()
+	for name, write := range map[string]func(io.Writer) error{
+		"summary":    func(w io.Writer) error { return Summary(w, r, 80) },
+		"table":      func(w io.Writer) error { return Table(w, r, 80) },
+		"page":       func(w io.Writer) error { return HTML(w, r) },
+		"comparison": func(w io.Writer) error { return Compare(w, Named{"a", r}, Named{"b", r}, 80) },
+	} {
+		if got := shownBy(t, write); !strings.Contains(got, "1024") || strings.Contains(got, "1,024") {
+			t.Errorf("the %s does not show the largest size as 1024", name)
+		}
+	}
+}
+
 func TestTargetsAreDescribed(t *testing.T) {
 	r := decidedRun()
 	r.Targets[0] = result.Target{
@@ -107,7 +122,7 @@ func TestAdvice(t *testing.T) {
 			}},
 		{"larger is slower", throughput(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }),
 			"Use CACHE 1", []string{"gains nothing"}},
-		{"keeps rising", throughput(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
+		{"keeps rising", throughput(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1024",
 			[]string{
 				"+102,300% throughput over CACHE 1",
 				"may be faster still",
@@ -122,7 +137,7 @@ func TestAdvice(t *testing.T) {
 			[]string{"With 1 client, DISCARD ALL every 100 statements on average, use CACHE 1."}},
 		{"small gain in another workload", throughput(func(p result.Point, _ int) float64 {
 			return above(p, 256, 1+0.15*float64(p.Clients))
-		}), "Use CACHE 1,024", []string{"use CACHE 1 (CACHE 1,024 may also be acceptable)."}},
+		}), "Use CACHE 1024", []string{"use CACHE 1 (CACHE 1024 may also be acceptable)."}},
 		{"only a lower bound",
 			throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
 			"Use at least CACHE 4",

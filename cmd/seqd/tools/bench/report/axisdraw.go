@@ -28,7 +28,7 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 		a.Scale = plot.LogScale{}
 		a.Min = low
 		a.Max = high
-		if s.ticks == nil {
+		if s.ticks == nil || math.Log(low) == math.Log(high) { // Huge sizes can coincide.
 			a.Min = low / 1.15
 			a.Max = high * 1.15
 			a.Tick.Marker = plot.ConstantTicks(decades(a.Min, a.Max, s.show))

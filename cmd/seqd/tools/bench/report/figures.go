@@ -225,8 +225,7 @@ func (v *page) rates(list []series) scale {
 func (v *page) cacheScale(f family) scale {
 	x := scale{label: "CACHE", form: logarithmic, show: short}
 	for _, p := range f.points {
-		c := float64(v.Points[p].Cache)
-		x.ticks = append(x.ticks, tick{c, short(c)})
+		x.ticks = append(x.ticks, tick{cacheAxis.number(v.Points[p]), cacheAxis.label(v.Points[p])})
 	}
 	return x
 }
@@ -254,7 +253,7 @@ func (v *page) tradeOff(f family) figure {
 		m.tip += ", loses " + pluralOf(c.perLoss, "value")
 		m.chosen = v.recommended(c)
 		if m.chosen || i == 0 || i == len(f.points)-1 {
-			m.label = short(float64(v.Points[c.point].Cache))
+			m.label = cacheAxis.label(v.Points[c.point])
 		}
 		return m, true
 	})

@@ -60,7 +60,7 @@ func TestTradeOff(t *testing.T) {
 		}
 	}
 
-	if !slices.Equal(labels, []string{"1", "", "16", "", "", "1,024"}) || !slices.Equal(chosen, []string{"16"}) {
+	if !slices.Equal(labels, []string{"1", "", "16", "", "", "1024"}) || !slices.Equal(chosen, []string{"16"}) {
 		t.Errorf("labels %q, chosen %q", labels, chosen)
 	}
 

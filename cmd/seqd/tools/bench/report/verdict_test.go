@@ -108,7 +108,10 @@ func checkAnswer(t *testing.T, v *page) advice {
 	return a
 }
 
-// checkOutputs checks that the terminal and the page show the headline and all facts.
+// firstSize matches a headline that is not inconclusive.
+var firstSize = regexp.MustCompile(`^Use (?:at least )?(CACHE \d+)`)
+
+// checkOutputs checks that the terminal and the page show the headline, all facts and the statement.
 func checkOutputs(t *testing.T, r *result.Run, a advice) {
 	t.Helper()
 
@@ -123,6 +126,17 @@ func checkOutputs(t *testing.T, r *result.Run, a advice) {
 		if !strings.Contains(doc, string(markFlags(f.Value))) {
 			t.Errorf("the page lacks %q", f.Value)
 		}
+	}
+
+	// The statement has the first size of the headline.
+	if size := firstSize.FindStringSubmatch(a.Verdict); size != nil {
+		statement := "ALTER SEQUENCE your_sequence " + size[1] + ";"
+		want += "  To apply it:\n    " + statement + "\n"
+		if !strings.Contains(doc, statement) {
+			t.Errorf("the page lacks %q", statement)
+		}
+	} else if strings.Contains(doc, "ALTER SEQUENCE") {
+		t.Errorf("the page has a statement for %q", a.Verdict)
 	}
 
 	for _, write := range []func(io.Writer, *result.Run, int) error{Summary, Table} {

@@ -164,10 +164,10 @@ func (s *Sample) ValuesPerSecond() float64 {
 }
 
 // Total returns the sum of the measured losses, and reports whether any loss was measured.
-func (l Lost) Total() (sum int64, measured bool) {
+func (l Lost) Total() (sum float64, measured bool) {
 	for _, n := range []*int64{l.SessionEnd, l.Discard, l.Kill} {
 		if n != nil {
-			sum += *n
+			sum += float64(*n)
 			measured = true
 		}
 	}
