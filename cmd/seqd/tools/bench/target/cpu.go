@@ -2,6 +2,8 @@ package target
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,9 +48,18 @@ func processClock(pid int) (time.Duration, error) {
 
 var errNoProc = errors.New("the server's processes are not visible in /proc")
 
+// searchTimeout limits the search for the server's processes, which reads the open files of all processes.
+const searchTimeout = 5 * time.Second
+
+var errSlowProc = fmt.Errorf("the server's process was not found within %v; the machine has too many processes or open files",
+	searchTimeout)
+
 // findProcesses returns a CPU reader for the server's processes. If the benchmark started the server, their IDs are
 // known. For any other local server, findProcesses looks for the process that listens on the server's address.
-func (t *Target) findProcesses() (*cpuReader, error) {
+func (t *Target) findProcesses(ctx context.Context) (*cpuReader, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, searchTimeout, errSlowProc)
+	defer cancel()
+
 	m := newCPUReader()
 	switch {
 	case t.spawned != nil:
@@ -57,24 +68,23 @@ func (t *Target) findProcesses() (*cpuReader, error) {
 		return nil, errors.New("the server is on another machine")
 	default:
 		c := t.Servers[0]
-		pid, err := m.listener(c.Host, int(c.Port))
+		pid, err := m.listener(ctx, c.Host, int(c.Port))
 		if err != nil {
 			return nil, err
 		}
 		m.roots = []int{pid}
 	}
 
-	_, err := m.read()
-	if err != nil {
-		return nil, errNoProc
+	if _, err := m.read(ctx); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), errNoProc)
 	}
 
 	return m, nil
 }
 
 // read returns the sum of user and system CPU time.
-func (m *cpuReader) read() (time.Duration, error) {
-	all, err := m.processes()
+func (m *cpuReader) read(ctx context.Context) (time.Duration, error) {
+	all, err := m.processes(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -114,7 +124,7 @@ type process struct {
 	children time.Duration // CPU time of the children that it has waited for
 }
 
-func (m *cpuReader) processes() (map[int]process, error) {
+func (m *cpuReader) processes(ctx context.Context) (map[int]process, error) {
 	entries, err := os.ReadDir(m.proc)
 	if err != nil {
 		return nil, err
@@ -122,6 +132,10 @@ func (m *cpuReader) processes() (map[int]process, error) {
 
 	all := map[int]process{}
 	for _, e := range entries {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
 			continue
@@ -168,7 +182,7 @@ func parseStat(text []byte) (p process, err error) {
 
 // listener returns the PID of the local process that listens on a TCP port or, if host is a directory, on the Unix
 // socket in it.
-func (m *cpuReader) listener(host string, port int) (int, error) {
+func (m *cpuReader) listener(ctx context.Context, host string, port int) (int, error) {
 	inodes := map[string]bool{}
 	if conninfo.IsSocket(host) {
 		name := filepath.Join(host, ".s.PGSQL."+strconv.Itoa(port))
@@ -191,34 +205,49 @@ func (m *cpuReader) listener(host string, port int) (int, error) {
 		}
 	}
 
+	all, _ := m.processes(ctx) // Without /proc, no process holds the socket.
 	var holders []int
-	links, _ := filepath.Glob(filepath.Join(m.proc, "[0-9]*", "fd", "*"))
-	for _, link := range links {
-		to, err := os.Readlink(link)
-		if inode, ok := strings.CutPrefix(to, "socket:["); err == nil && ok && inodes[strings.TrimSuffix(inode, "]")] {
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(link))))
+	for pid := range all {
+		if len(inodes) > 0 && ctx.Err() == nil && m.holds(ctx, pid, inodes) {
 			holders = append(holders, pid)
 		}
 	}
 
-	if len(holders) == 0 {
+	switch {
+	case ctx.Err() != nil:
+		return 0, context.Cause(ctx)
+	case len(holders) == 0:
 		return 0, fmt.Errorf("cannot find the process listening on port %d; it may belong to another user or run in a container", port)
 	}
 
-	return m.commonAncestor(holders)
+	slices.Sort(holders)
+	return commonAncestor(all, holders)
+}
+
+// holds reports whether a process has one of the sockets open. It gives up when ctx is done.
+func (m *cpuReader) holds(ctx context.Context, pid int, inodes map[string]bool) bool {
+	dir := filepath.Join(m.proc, strconv.Itoa(pid), "fd")
+	links, _ := os.ReadDir(dir) // The process may have exited, or belong to another user.
+	for _, link := range links {
+		if ctx.Err() != nil {
+			break
+		}
+
+		to, _ := os.Readlink(filepath.Join(dir, link.Name())) // The file may have been closed.
+		if inode, ok := strings.CutPrefix(to, "socket:["); ok && inodes[strings.TrimSuffix(inode, "]")] {
+			return true
+		}
+	}
+
+	return false
 }
 
 // commonAncestor returns the one process in pids from which all the others descend. Several processes can hold the
 // same listening socket, because a server's children can inherit it.
-func (m *cpuReader) commonAncestor(pids []int) (int, error) {
-	all, err := m.processes()
-	if err != nil {
-		return 0, err
-	}
-
+func commonAncestor(all map[int]process, pids []int) (int, error) {
 	root := 0
 	for _, pid := range pids {
-		if pid == root || descends(all, pid, pids) {
+		if descends(all, pid, pids) {
 			continue
 		}
 		if root != 0 {
@@ -232,7 +261,7 @@ func (m *cpuReader) commonAncestor(pids []int) (int, error) {
 
 // descends reports whether the process pid is a descendant of any process in the given list.
 func descends(all map[int]process, pid int, others []int) bool {
-	for range len(all) {
+	for steps := len(all); pid != 0 && steps > 0; steps-- { // Reused process IDs could form a cycle.
 		pid = all[pid].parent
 		if slices.Contains(others, pid) {
 			return true

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -59,13 +60,13 @@ func fakeProc(t *testing.T) *cpuReader {
 func TestCPUOfProcessTree(t *testing.T) {
 	m := fakeProc(t)
 	m.roots = []int{10}
-	got, err := m.read()
+	got, err := m.read(t.Context())
 	if err != nil || got != (10+11+13)*time.Millisecond+3100*time.Millisecond+4*500*time.Millisecond {
 		t.Errorf("%v, %v", got, err)
 	}
 
 	m.roots = []int{99}
-	if _, err := m.read(); err == nil {
+	if _, err := m.read(t.Context()); err == nil {
 		t.Error("reading the CPU time of an exited process succeeded, want an error")
 	}
 }
@@ -84,8 +85,33 @@ func TestListener(t *testing.T) {
 		{"/run/pg", 5433, 0},
 		{"127.0.0.1", 1, 0},
 	} {
-		if got, err := m.listener(tt.host, tt.port); got != tt.want || (err != nil) != (tt.want == 0) {
+		if got, err := m.listener(t.Context(), tt.host, tt.port); got != tt.want || (err != nil) != (tt.want == 0) {
 			t.Errorf("%s:%d: process %d, %v; want %d", tt.host, tt.port, got, err, tt.want)
+		}
+	}
+}
+
+// expiring is a context that is done after a number of checks.
+type expiring struct {
+	context.Context
+	checks int
+}
+
+func (c *expiring) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// TestSearchStopsAtAnyPoint checks that an unfinished search never returns a child of the server as its result.
+func TestSearchStopsAtAnyPoint(t *testing.T) {
+	m := fakeProc(t)
+	const steps = 6 + 5 + 4 // The entries of /proc, its processes and their open files.
+	for checks := range steps {
+		ctx := &expiring{context.Background(), checks}
+		if pid, err := m.listener(ctx, "127.0.0.1", 0x1538); err != context.DeadlineExceeded {
+			t.Errorf("after %d steps: got process %d and %v", checks, pid, err)
 		}
 	}
 }
