@@ -170,13 +170,20 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 
 	f.used[flag.Name] = true
 
+	isNested := func(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode }
+	nested := slices.ContainsFunc(yamlfile.Elements(&node), isNested)
+
 	switch {
+	case nested && flag.Name == "set":
+		return nil, errors.New(`expected a list of NAME=VALUE, such as "- timezone=UTC"; use "=" instead of a colon`)
+	case nested && node.Kind == yaml.SequenceNode:
+		return nil, errors.New("expected a list of values, not nested keys or lists; if a value has a colon or brackets, put it in quotes")
+	case nested:
+		return nil, errors.New("expected a value, not nested keys")
 	case node.Kind == yaml.SequenceNode:
 		var list []string
 		err := node.Decode(&list)
 		return list, err
-	case node.Kind != yaml.ScalarNode:
-		return nil, errors.New("expected a value, not nested keys")
 	case flag.Name == "data-dir":
 		var dir string
 		dir, f.warnings = f.dataDir()
