@@ -207,6 +207,9 @@ func (p *Params) Show(h Host) connstring.Shown {
 	return connstring.Show(p.text, c)
 }
 
+// Invisible returns the result of connstring.Invisible for the string.
+func (p *Params) Invisible() string { return connstring.Invisible(p.text) }
+
 // DiffersFromPsql describes how psql would read the string differently, or returns "". Only the result of
 // ParseAsReleased can differ.
 func (p *Params) DiffersFromPsql() string {

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/protocol/phrase"
 )
 
 var (
@@ -54,6 +56,16 @@ func Reason(err error) string {
 	}
 
 	return "syntax error"
+}
+
+// Invisible returns a clause to append to an error if text has an invisible character, and "" otherwise. A no-break
+// space from a web page looks like a separator, but joins two parameters.
+func Invisible(text string) string {
+	found := phrase.DescribeInvisible(strings.Trim(text, " \t\r\n"))
+	if found == "" {
+		return ""
+	}
+	return "; the connection string " + found + ", so remove that character, or replace it with an ordinary space"
 }
 
 // HasCredentials reports whether the value of a parameter contains a password or a URL.

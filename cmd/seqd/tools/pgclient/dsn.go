@@ -19,12 +19,12 @@ var parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.]*$`)
 // parseDSN is like ParseConnectionString, but also accepts the name of a database.
 func parseDSN(dsn string) (*conninfo.Params, error) {
 	var p *conninfo.Params
-	dsn, err := expandBareWord(dsn)
+	expanded, err := expandBareWord(dsn)
 	if err == nil {
-		p, err = ParseConnectionString(dsn)
+		p, err = ParseConnectionString(expanded)
 	}
 	if err != nil {
-		return nil, errors.New("invalid connection string: " + pgsql.Printable(err.Error()))
+		return nil, errors.New("invalid connection string: " + pgsql.Printable(err.Error()) + connstring.Invisible(dsn))
 	}
 
 	return p, nil

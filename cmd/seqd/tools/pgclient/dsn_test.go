@@ -3,6 +3,8 @@ package pgclient
 import (
 	"strings"
 	"testing"
+
+	"seqd/protocol/conninfo"
 )
 
 // TestParseDSN checks that a malformed connection string is an error instead of selecting the default host.
@@ -43,6 +45,25 @@ func TestParseDSN(t *testing.T) {
 		_, err := parseDSN(dsn)
 		if err == nil || !strings.HasPrefix(err.Error(), "invalid connection string: ") ||
 			strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: %v", dsn, err)
+		}
+	}
+}
+
+func TestErrorsNameInvisibleCharacters(t *testing.T) {
+	closed := "host=" + conninfo.Quote(t.TempDir())
+	for dsn, want := range map[string]bool{
+		closed + " port=5432\u00a0user=me":            true,
+		closed + " \u00a0port=5432":                   true,
+		closed + " user=me\u00a0password=secret":      true,
+		closed + " password=secret\u00a0dbname=shop":  true,
+		"\u00a0postgres://me:secret@127.0.0.1:1/shop": true,
+		" " + closed + "\tdbname=café\n":              false,
+	} {
+		_, err := Connect(t.Context(), dsn)
+		if err == nil || strings.Contains(err.Error(), "secret") ||
+			strings.Contains(err.Error(), "; the connection string ") != want ||
+			strings.Contains(err.Error(), "U+00A0") != want {
 			t.Errorf("%q: %v", dsn, err)
 		}
 	}
