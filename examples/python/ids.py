@@ -1,7 +1,7 @@
 """Caches blocks of IDs from seqd, and survives the failure of a node. See docs/applications.md.
 
-Change only HOSTS and SEQD. To use psycopg2 instead, import it under the name psycopg. With gevent, keep psycopg 3,
-because psycopg2 would block the whole process while a node is frozen.
+Change only HOSTS, SEQD and BLOCK_SIZE. To use psycopg2 instead, import it under the name psycopg. With gevent, keep
+psycopg 3, because psycopg2 would block the whole process while a node is frozen.
 """
 from __future__ import annotations
 
@@ -15,21 +15,23 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 import psycopg
 
-HOSTS = ["ids1", "ids2", "ids3"]
+HOSTS = ["ids1", "ids2", "ids3"]  # each is HOST or HOST:PORT; the environment variable IDS_HOSTS replaces them
 SEQD = "port=5433 dbname=ids user=app connect_timeout=2 target_session_attrs=read-write"
+BLOCK_SIZE = 1000  # the next block is fetched when half as many IDs are left; with 1, nothing is cached
 
 # A retry cannot fix these errors, such as a missing sequence or a wrong password. libpq has no SQLSTATE for a login.
 PERMANENT = re.compile("^(0A|22|28|3D|3F|42|532|54|55)|password|authentication failed|pg_hba|does not exist|permi")
 
 # Returns NULLs if the values are not consecutive, or if they encode a time, which would become stale.
-BLOCK = """SELECT first, last FROM seqd.nextval_range((
+BLOCK = f"""SELECT first, last FROM seqd.nextval_range((
     SELECT seqrelid FROM pg_sequence WHERE seqrelid = %s::regclass AND seqincrement = 1
-    AND NOT EXISTS (SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')), 1000)"""
+    AND NOT EXISTS (SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')),
+    {BLOCK_SIZE})"""
 
 T = TypeVar("T")
 
@@ -97,9 +99,12 @@ class Task:
 class Seqd:
     """A connection that moves to the next node after an error. Create it once, and share it between threads."""
 
+    answered = ""  # the node that has last answered any Seqd
+
     def __init__(self) -> None:
         self.own = per_process(self, type(self))
-        self.hosts = itertools.cycle(HOSTS)  # given a list, psycopg 3.1 never gets past a frozen host
+        self.hosts: Iterator[str] | None = None  # given a list, psycopg 3.1 never gets past a frozen host
+        self.host = ""
         self.lock = threading.Lock()
         self.connection: psycopg.Connection[Any] | None = None
         self.error: Exception | None = None
@@ -130,6 +135,9 @@ class Seqd:
 
     def attempt(self, sql: str, args: tuple[object, ...]) -> Any:
         if not self.connection:
+            hosts = os.environ.get("IDS_HOSTS", "").replace(",", " ").split() or HOSTS
+            self.hosts = self.hosts or itertools.cycle(sorted(hosts, key=lambda host: host != Seqd.answered))
+            self.host = next(self.hosts)
             connecting = Task(self.connect)
             if not connecting.wait(10):  # connect_timeout does not cover DNS, and never expires if a test freezes time
                 raise psycopg.OperationalError("connection timeout expired")
@@ -142,10 +150,13 @@ class Seqd:
                 with contextlib.suppress(OSError):  # the node may have just reset the connection
                     s.shutdown(socket.SHUT_RDWR)
             execution.result()
+            Seqd.answered = self.host
             return cursor.fetchone()
 
     def connect(self) -> psycopg.Connection[Any]:
-        connection = psycopg.connect(SEQD, host=next(self.hosts))
+        parts = re.fullmatch(r"(\[.*\]|[^:]*):(\d+)", self.host)
+        host, port = parts.groups() if parts else (self.host, None)
+        connection = psycopg.connect(SEQD, host=host.strip("[]"), port=port)
         connection.autocommit = True
         if hasattr(connection, "prepare_threshold"):  # psycopg2 never prepares statements
             connection.prepare_threshold = None  # PgBouncer needs this
@@ -174,7 +185,7 @@ class Sequence:
         self.name = name
         self.seqd = Seqd()
         self.cache: collections.deque[int] = collections.deque()  # it is thread-safe without a lock
-        self.uncached = False  # the sequence has no blocks, so each ID needs a call
+        self.uncached = BLOCK_SIZE == 1  # the sequence has no blocks, so each ID needs a call
         self.refill = Refill()  # in progress, or the next one
 
     def nextval(self) -> int:
@@ -183,7 +194,7 @@ class Sequence:
 
         while True:
             refill = self.refill
-            low = 0 < len(self.cache) <= 500 and not self.uncached
+            low = 0 < len(self.cache) <= BLOCK_SIZE // 2 and not self.uncached
             if low and not refill.prefetching and can_prefetch():
                 Task(self.fill, refill)
                 refill.prefetching = True

@@ -4,9 +4,14 @@ from typing import Any
 from sqlalchemy import AsyncAdaptedQueuePool, BigInteger, Insert, PoolProxiedConnection, QueuePool
 from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.orm import MappedColumn, mapped_column
-from sqlalchemy.pool import ConnectionPoolEntry, _ConnectionFairy, _ConnectionRecord
+from sqlalchemy.pool import ConnectionPoolEntry
 
 from ids import nextval, per_process, process
+
+try:  # only the pools need these private classes
+    from sqlalchemy.pool import _ConnectionFairy, _ConnectionRecord
+except ImportError:
+    _ConnectionFairy = _ConnectionRecord = object
 
 
 def seqd_column(sequence: str, **options: Any) -> MappedColumn[int]:
@@ -14,7 +19,8 @@ def seqd_column(sequence: str, **options: Any) -> MappedColumn[int]:
     # SQLAlchemy knows each ID before the INSERT, so add_all is correct even if the IDs are not in ascending order.
     # Without autoincrement=False, Alembic would give the column a sequence in PostgreSQL.
     info = options.pop("info", {}) | {"seqd": True}  # for check_from_select
-    return mapped_column(BigInteger, autoincrement=False, default=lambda: nextval(sequence), info=info, **options)
+    return mapped_column(BigInteger, autoincrement=False, insert_default=lambda: nextval(sequence), info=info,
+                         **options)
 
 
 @compiles(Insert)  # a process can have only one such hook, so any of your own must call this instead of visit_insert
@@ -117,6 +123,9 @@ class PerProcessPool(QueuePool):
     """Gives a forked process its own pool. For statistics and pool events there, use engine.pool.own()."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
+        if _ConnectionRecord is object:
+            raise ImportError("PerProcessPool does not support this version of SQLAlchemy. Use the default pool, "
+                              "and call engine.dispose(close=False) after each fork")
         super().__init__(*args, **kwargs)
         self.own = per_process(self, self.recreate)
         self.owner = owner()

@@ -1,11 +1,12 @@
 # Caches blocks of IDs from seqd for Rails models, and survives the failure of a node. See docs/applications.md.
-# Change only HOSTS and OPTIONS.
+# Change only HOSTS, OPTIONS and BLOCK_SIZE.
 require 'pg'
 require 'timeout'
 
 module Seqd
-  HOSTS = %w[ids1 ids2 ids3]
+  HOSTS = %w[ids1 ids2 ids3] # Each is HOST or HOST:PORT. The environment variable IDS_HOSTS replaces them.
   OPTIONS = 'port=5433 dbname=ids user=app connect_timeout=2 target_session_attrs=read-write'
+  BLOCK_SIZE = 1000 # The next block is fetched when half as many IDs are left. With 1, nothing is cached.
   SEQUENCES = {}
 
   # A retry cannot fix these errors, such as a missing sequence or a wrong password. libpq has no SQLSTATE for a login.
@@ -15,7 +16,8 @@ module Seqd
   BLOCK = <<~SQL
     SELECT first, last FROM seqd.nextval_range((
       SELECT seqrelid FROM pg_sequence WHERE seqrelid = $1::regclass AND seqincrement = 1
-      AND NOT EXISTS (SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')), 1000)
+      AND NOT EXISTS (SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')),
+      #{BLOCK_SIZE})
   SQL
 
   def self.nextval(name)
@@ -34,8 +36,10 @@ module Seqd
 
   # A connection that moves to the next node after an error. Threads share it, and a forked process gets its own.
   class Connection
+    @@answered = nil # The node that has last answered any Connection.
+
     def initialize
-      @hosts, @lock = HOSTS.dup, Mutex.new # Given a list, pg 1.4 never gets past a frozen host.
+      @lock = Mutex.new
       @per_process = { Seqd.process => self }
     end
 
@@ -65,11 +69,17 @@ module Seqd
       connect unless @pg
       @pg.send_query_params(sql, args) # This fails if an interrupted call has left its response unread.
       raise PG::Error, 'the node did not respond' unless @pg.block(2)
-      @pg.get_last_result.values.first.map { |value| value&.to_i }
+      row = @pg.get_last_result.values.first
+      @@answered = @hosts.first
+      row.map { |value| value&.to_i }
     end
 
     private def connect
-      pg = PG.connect("host=#{@hosts.first} #{OPTIONS}")
+      hosts = ENV['IDS_HOSTS'].to_s.tr(',', ' ').split
+      hosts = HOSTS if hosts.empty?
+      @hosts ||= hosts.rotate(hosts.index(@@answered) || 0) # Given a list, pg 1.4 never gets past a frozen host.
+      host, port = @hosts.first.match(/\A(\[.*\]|[^:]*):(\d+)\z/)&.captures || @hosts.first
+      pg = PG.connect("host=#{host.delete('[]')} #{OPTIONS} #{"port=#{port}" if port}")
       ObjectSpace.define_finalizer(self, Connection.finalizer(pg, Seqd.process))
       @pg = pg
     end
@@ -90,7 +100,7 @@ module Seqd
   class Sequence
     def initialize(name)
       @name, @seqd, @cache, @lock = name, Connection.new, [], Mutex.new
-      @uncached = false # If the sequence has no blocks, each ID needs a call.
+      @uncached = BLOCK_SIZE == 1 # If the sequence has no blocks, each ID needs a call.
       @per_process = { Seqd.process => self }
     end
 
@@ -100,7 +110,7 @@ module Seqd
 
       loop do
         filling = @lock.synchronize do
-          @filling = Thread.new { fill } if @cache.size <= 500 && !@uncached && !@filling&.alive?
+          @filling = Thread.new { fill } if @cache.size <= BLOCK_SIZE / 2 && !@uncached && !@filling&.alive?
           return @cache.shift unless @cache.empty?
           @filling
         end

@@ -26,7 +26,7 @@ func TestContract(t *testing.T) {
 			a.require(t)
 			t.Parallel()
 
-			s := startSite(t, pgserver.ForTest(t, pgserver.Options{}), nil)
+			s := startSite(t, pgserver.ForTest(t, pgserver.Options{}), ownBlocks)
 			d := a.start(t, s, "program")
 			d.output(t)
 

@@ -19,7 +19,7 @@ func TestProgramsBehindPgBouncer(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 	t.Parallel()
 
-	s := startSite(t, pgserver.ForTest(t, pgserver.Options{}), nil)
+	s := startSite(t, pgserver.ForTest(t, pgserver.Options{}), ownBlocks)
 	pooled := s.startPgBouncer(t)
 
 	var drivers []*driver
@@ -67,7 +67,7 @@ func (s *site) startPgBouncer(t *testing.T) *sqltest.Conn {
 
 	recipes := manual.Blocks(manual.Section(t, "docs/clusters.md", "Clients and load balancers"))
 	port := strconv.Itoa(bouncer.ForTest(t, server, "transaction", 1, recipes[1].Commands...).Port)
-	s.route(port, nil)
+	s.route(port)
 	sqltest.Connect(t, s.shop).Exec("ALTER SERVER seqd OPTIONS (SET port '" + port + "')")
 
 	return sqltest.Connect(t, "host="+host+" port="+port+" user=app dbname=ids default_query_exec_mode=exec")

@@ -23,8 +23,11 @@ GRANT CREATE ON SCHEMA public TO app;
 CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused %', NEW.id; END $$;
 CREATE TRIGGER refuse AFTER INSERT ON orders FOR EACH ROW WHEN (NEW.item = 'refused') EXECUTE FUNCTION refuse();`
 
-// smallBlocks holds replacements that make the programs need many blocks.
-var smallBlocks = []string{", 1000)", ", 2)", "<= 500", "<= 1"}
+// These are sizes of the blocks that the programs cache.
+const (
+	ownBlocks   = 1000
+	smallBlocks = 2 // The programs then need many blocks.
+)
 
 // site holds the servers that the examples use.
 type site struct {
@@ -32,11 +35,11 @@ type site struct {
 	postgres     *pgserver.Server
 	ids, shop    string            // The superuser's connection strings for seqd and PostgreSQL.
 	placeholders *strings.Replacer // Adapts an example to the servers.
+	blockSize    int
 }
 
-// startSite starts seqd, and prepares both servers as the manual says. replacements holds pairs of old and new text for
-// the examples, in addition to their hosts and port.
-func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
+// startSite starts seqd, and prepares both servers as the manual says.
+func startSite(t *testing.T, pg *pgserver.Server, blockSize int) *site {
 	const rules = "host all +with_password 127.0.0.1/32 scram-sha-256\nhost all all 127.0.0.1/32 trust\n"
 	hba := filepath.Join(t.TempDir(), "hba.conf")
 	must.OK(t, os.WriteFile(hba, []byte(rules), 0o600))
@@ -48,7 +51,8 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 
 	s := &site{seqd: seqd, postgres: pg, ids: "postgres://postgres@" + seqd.Addr() + "/ids", shop: pg.DSN("shop")}
 	_, port := seqd.HostPort()
-	s.route(port, replacements)
+	s.route(port)
+	s.blockSize = blockSize
 
 	sqltest.Connect(t, seqd.DSN()).Exec("CREATE DATABASE ids")
 	sqltest.Connect(t, seqd.DSN()).Exec("CREATE ROLE with_password")
@@ -67,8 +71,7 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 }
 
 // route makes the programs that start later connect to the given port instead of seqd's default.
-func (s *site) route(port string, replacements []string) {
+func (s *site) route(port string) {
 	host, _ := s.seqd.HostPort()
-	addresses := []string{"db1", s.postgres.Host(), "ids1", host, "ids2", host, "ids3", host, "5433", port}
-	s.placeholders = strings.NewReplacer(append(addresses, replacements...)...)
+	s.placeholders = strings.NewReplacer("db1", s.postgres.Host(), "ids1", host, "ids2", host, "ids3", host, "5433", port)
 }

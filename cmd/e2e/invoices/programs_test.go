@@ -66,7 +66,7 @@ var (
 	host = regexp.MustCompile(`\b(ids[123]|db1)\b`)
 	// These match where the programs use their hosts.
 	goAddress     = regexp.MustCompile(`(ParseConfig\(|New\(ctx, )(\w+URL)`)
-	pythonAddress = regexp.MustCompile(`(host=)(next\(self\.hosts\))|(connect\()(SHOP)`)
+	pythonAddress = regexp.MustCompile(`(host=)(host\.strip\("\[\]"\))|(connect\()(SHOP)`)
 )
 
 // timeLimit makes the programs read their time limit, in seconds, from the file that listen creates.

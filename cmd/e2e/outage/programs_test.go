@@ -57,12 +57,12 @@ func (r route) adapt(code string) string {
 	return strings.NewReplacer("ids1", r.hosts[0], "ids2", r.hosts[1], "ids3", r.hosts[2]).Replace(code)
 }
 
-// smallCaches makes a program fetch each ID when it is needed.
-var smallCaches = strings.NewReplacer(", 1000)", ", 1)", "<= 500", "<= 0")
+// smallCaches is the size of a block with which a program fetches each ID when it is needed.
+const smallCaches = 1
 
 // source returns a program from the directory examples.
 func source(t *testing.T, file string) string {
-	return smallCaches.Replace(seqdserver.Sources(t, manual.Example(t, file)))
+	return manual.WithBlocks(t, seqdserver.Sources(t, manual.Example(t, file)), smallCaches)
 }
 
 // replace is like strings.ReplaceAll, but fails the test if the manual no longer contains the text.
