@@ -251,6 +251,13 @@ func (s *Sink) Flush(timeout time.Duration) {
 	}
 }
 
+// Wait waits until the queue is empty, however long that takes. It is for an output whose reader may be a pager.
+func (s *Sink) Wait() {
+	for b := s.writing(); b != nil; b = s.writing() {
+		<-b.done
+	}
+}
+
 // writing returns the batch that is being written, or nil.
 func (s *Sink) writing() *batch {
 	s.mu.Lock()

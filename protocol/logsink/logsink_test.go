@@ -258,3 +258,16 @@ func TestFinishCountsWhatASlowOutputMisses(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitOutlastsAPager(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *Sink, out *output) {
+		time.AfterFunc(time.Hour, out.block())
+		fmt.Fprintln(s, "first")
+		fmt.Fprintln(s, "last")
+
+		s.Wait()
+		if got := out.String(); got != "first\nlast\n" {
+			t.Errorf("got %q", got)
+		}
+	})
+}

@@ -1,11 +1,16 @@
 package testserver
 
 import (
+	"errors"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // linePrefix matches the parts of a line of the server log that differ between runs.
@@ -26,13 +31,14 @@ func TestLoggingSettings(t *testing.T) {
 			strings.Repeat(`msg="statement done"`+"\n", 2),
 		"log_min_duration_statement=0": statement(`"statement done"`, create) + statement(`"statement done"`, raise),
 		"log_min_messages=log":         `msg="message from a function" severity=LOG text=here` + "\n",
-		"log_connections=on": "seqd: warning: --set log_connections has no effect in seqd; " +
-			"to see the statements, pass --set log_statement=all\n",
+		"log_connections=on": "seqd: warning: --set log_connections has no effect; seqd supports only these logging settings: " +
+			"log_duration, log_min_duration_statement, log_min_messages, log_statement\n",
+		"log_error_verbosity=terse\nlog_min_error_statement=fatal": "",
 	} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
 
-			cmd := command(t, "--set", setting, "--", psql, "-Xq", "-c", create, "-c", raise)
+			cmd := command(t, "--set", setting, "--superuser", "app", "--", psql, "-Xq", "-c", create, "-c", raise)
 			cmd.Env = append(cmd.Env, "DB_HOST=localhost") // seqd run then has more statements of its own.
 			got := run(t, cmd)
 			got.stderr = linePrefix.ReplaceAllString(got.stderr, "")
@@ -40,6 +46,31 @@ func TestLoggingSettings(t *testing.T) {
 				t.Errorf("got %+v, want %q", got, want)
 			}
 		})
+	}
+}
+
+// TestPagerGetsAllStatements reads standard error only after seqd run would otherwise have given up on it.
+func TestPagerGetsAllStatements(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
+	t.Parallel()
+
+	const statements = 3000
+	cmd := command(t, "--set", "log_statement=all", "--", pgserver.Program(t, "psql"), "-XAt")
+	cmd.Stdin = strings.NewReader(strings.Repeat("SELECT 1;\n", statements))
+	stdout, err := cmd.StdoutPipe()
+	must.OK(t, err)
+	stderr, err := cmd.StderrPipe()
+	must.OK(t, err)
+	must.OK(t, cmd.Start())
+
+	_, err = io.ReadFull(stdout, make([]byte, statements*len("1\n")))
+	must.OK(t, err)
+	time.Sleep(3 * time.Second)
+
+	log, err := io.ReadAll(stderr)
+	must.OK(t, errors.Join(err, cmd.Wait()))
+	if got := strings.Count(string(log), "SELECT 1;"); got != statements {
+		t.Errorf("got %d statements, want %d", got, statements)
 	}
 }
 

@@ -1,6 +1,6 @@
-// Package proc runs a server as a child process, for seqd bench and the end-to-end tests. It collects the child's
-// output, reports when it exits, and sends signals to it by process ID. On Linux the kernel also terminates the
-// child when this process exits, so a timed-out test or a killed benchmark leaves nothing running.
+// Package proc runs a server as a child process, for seqd run, seqd bench and the end-to-end tests. It collects the
+// child's output, reports when it exits, and sends signals to it by process ID. The child need not outlive a parent that
+// is killed: see ParentFlag for seqd's own server, and DiesWithParent for any program on Linux.
 package proc
 
 import (

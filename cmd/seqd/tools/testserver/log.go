@@ -3,6 +3,7 @@ package testserver
 import (
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,8 +20,12 @@ var messagesOf = map[string]string{
 	"log_min_messages":           "message from a function",
 }
 
-// logsNothing matches the values that turn any of PostgreSQL's other logging settings off.
-var logsNothing = regexp.MustCompile(`(?i)^(off|false|no|0|-1|panic)$`)
+var (
+	// unsupportedLog matches PostgreSQL's other settings that select messages, and logsNothing their values that do not.
+	unsupportedLog = regexp.MustCompile(
+		`^log_(connections|disconnections|lock_waits|\w+_stats|min_error_statement|min_duration_sample|transaction_\w+)$`)
+	logsNothing = regexp.MustCompile(`(?i)^(off|false|no|0|-1|fatal|panic)$`)
+)
 
 // requestedMessages returns the start of each message that the values of --set ask for. It also returns a warning for
 // each logging setting that has no effect.
@@ -30,9 +35,9 @@ func requestedMessages(set []string) (messages, warnings []string) {
 		switch {
 		case messagesOf[name] != "":
 			messages = append(messages, messagesOf[name])
-		case strings.HasPrefix(name, "log_") && !logsNothing.MatchString(value):
-			warnings = append(warnings,
-				"--set "+name+" has no effect in seqd; to see the statements, pass --set log_statement=all")
+		case unsupportedLog.MatchString(name) && !logsNothing.MatchString(value):
+			warnings = append(warnings, "--set "+name+" has no effect; seqd supports only these logging settings: "+
+				strings.Join(slices.Sorted(maps.Keys(messagesOf)), ", "))
 		}
 	}
 
@@ -54,7 +59,7 @@ type serverLog struct {
 
 	isReady   bool
 	scripts   scriptLog
-	problems  []string // The most recent warnings and errors.
+	problems  []string // The lines for text.
 	recreated bool     // A client has tried to recreate the default database.
 }
 
@@ -90,5 +95,5 @@ func (l *serverLog) read(line string) {
 	}
 }
 
-// text returns the warnings and errors, without those that seqd run prints in its own words.
+// text returns the most recent warnings and errors.
 func (l *serverLog) text() string { return strings.Join(l.problems, "\n") }

@@ -20,6 +20,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
 	"seqd/protocol/dbname"
+	"seqd/protocol/logsink"
 )
 
 // The exit statuses for failures outside the command. They follow env(1) and the shell.
@@ -32,7 +33,7 @@ const (
 
 // Run runs the command and returns the exit status for this process. It writes to errOut only if something fails, if
 // the command can reach a real server, if the result proves less than it seems, or if --set asks for a log.
-func Run(c *config.Run, errOut io.Writer) int {
+func Run(c *config.Run, errOut *logsink.Sink) int {
 	words := []string(c.Command)
 	if len(words) == 0 {
 		words = []string{"psql"}
@@ -46,6 +47,11 @@ func Run(c *config.Run, errOut io.Writer) int {
 		return cannotRun(words[0], command.Err, errOut)
 	}
 
+	requested, ineffective := requestedMessages(c.Set)
+	if requested != nil {
+		defer errOut.Wait() // Signals have their default effect again by then.
+	}
+
 	signals := catchSignals()
 	defer signals.close()
 
@@ -54,8 +60,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 	sources := newSources(os.Environ(), files.strict)
 	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
 
-	requested, ineffective := requestedMessages(c.Set)
-	server, err := startServer(c.ServerFlags, requested, errOut)
+	server, err := startServer(c.ServerFlags, requested, errOut.At(logsink.Ordinary))
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: cannot start the temporary server: %v\n", err)
 		return exitServerFailed
