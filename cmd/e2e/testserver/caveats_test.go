@@ -84,7 +84,7 @@ func TestMigrationDirectories(t *testing.T) {
 			want: "ran the down half of a migration (file=db/1.down.sql line=1)"},
 		"Prisma": {files: map[string]string{"1/migration.sql": up, "migration_lock.toml": ""},
 			want: "does not run the scripts in subdirectories (directory=db example=db/1/migration.sql)"},
-		"above Prisma's": {files: map[string]string{"migrations/1/migration.sql": up}, want: "in subdirectories"},
+		"Maven": {files: map[string]string{"main/resources/db/migration/V1__users.sql": up}, want: "in subdirectories"},
 
 		"empty down half":     {files: map[string]string{"1.sql": "-- migrate:up\n" + up + "-- migrate:down\n"}, created: true},
 		"empty down file":     {files: map[string]string{"1.down.sql": "-- Nothing.\n", "1.up.sql": up}, created: true},

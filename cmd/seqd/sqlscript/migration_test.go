@@ -2,6 +2,7 @@ package sqlscript
 
 import (
 	"io"
+	"os"
 	"strings"
 	"testing"
 )
@@ -16,6 +17,9 @@ func TestDownHalves(t *testing.T) {
 		"a;\n---- create above / drop below ----\nb;":                       "b;",
 		"a;\n-- //@UNDO\n-- SQL to undo the change goes here.\nb;":          "b;",
 		"-- migrate:up\na;\n-- migrate:down\n-- b;\n/* c; */\n":             "",
+		"-- !Ups\na;\n--- !Downs\nb;":                                       "b;",
+		"-- Up\na;\n-----\n-- Down\n-----\nb;":                              "b;",
+		"a;\n-- down\nb;":                                                   "",
 		"-- migrate:down\n-- migrate:up\na;":                                "",
 		"-- This has no +goose Down, because migrate:down is lossy.\na;":    "",
 		"-- +goose Downstream\n-- Down migrations are not supported.\na;":   "",
@@ -47,7 +51,16 @@ func TestDownHalves(t *testing.T) {
 }
 
 func TestDownFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("1-users-up.sql", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
 	for path, want := range map[string]bool{
+		"1-users-down.sql":          true,
+		"001.undo.users.sql":        true,
+		"0001.users.rollback.sql":   true,
+		"001.do.undo.sql":           false,
 		"db/0001_users.down.sql":    true,
 		"db/0001_users.down.sql.gz": true,
 		"2027_users/down.sql":       true,
@@ -59,7 +72,7 @@ func TestDownFiles(t *testing.T) {
 		"markdown.sql":              false,
 		"down.sql/up.sql":           false,
 	} {
-		if got := isDownFile(path); got != want {
+		if got := halfOfFile(path) == down; got != want {
 			t.Errorf("%s: got %t, want %t", path, got, want)
 		}
 	}

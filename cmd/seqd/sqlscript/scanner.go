@@ -32,7 +32,7 @@ type scanner struct {
 	line int
 	// backslashes is true if ordinary string constants have backslash escapes (standard_conforming_strings = off).
 	backslashes bool
-	down        bool // The unread text begins in the down half of a migration.
+	half        half // The half of a migration in which the unread text begins.
 }
 
 func newScanner(r io.Reader) *scanner { return &scanner{in: bufio.NewReaderSize(r, 64<<10)} }
@@ -107,7 +107,7 @@ func (s *scanner) next() (statement, error) {
 			n := lineLength(s.rest)
 			l.command = strings.TrimSpace(s.rest[:n])
 			s.rest = s.rest[n:]
-			l.down = s.down
+			l.down = s.half == down
 			return l.result(), nil
 		}
 
@@ -115,14 +115,14 @@ func (s *scanner) next() (statement, error) {
 			if !strings.ContainsAny(s.rest, "\r\n") && hiddenLine.MatchString(s.rest) {
 				return statement{}, errLineEnds
 			}
-			s.down = isDownAfter(s.rest[:lineLength(s.rest)], s.down)
+			s.half = s.half.after(s.rest[:lineLength(s.rest)])
 		}
 
 		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
 		n, blank := l.token(s.rest, s.backslashes)
 		if l.text.Len() == 0 {
 			l.line = s.line
-			l.down = s.down
+			l.down = s.half == down
 		}
 		if l.text.Len() > 0 || !blank {
 			l.text.WriteString(s.rest[:n])

@@ -97,7 +97,7 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 	defer func() { s.files = s.files[:len(s.files)-1] }()
 
 	script := newScanner(r)
-	script.down = isDownFile(name)
+	script.half = halfOfFile(name)
 	beforeDown := s.BeforeDown
 
 	for {

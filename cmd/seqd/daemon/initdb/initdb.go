@@ -89,7 +89,9 @@ func (i *initializer) renameSuperuser(ctx context.Context, user string) error {
 
 // exec runs one statement in a new session, without statement logging.
 func (i *initializer) exec(ctx context.Context, user, sql string) error {
-	s := i.session(i.logger, map[string]string{"log_statement": "none", "log_min_duration_statement": "-1"})
+	s := i.session(i.logger, map[string]string{
+		"log_statement": "none", "log_duration": "off", "log_min_duration_statement": "-1",
+	})
 	if err := s.Open(ctx, user, defaultName); err != nil {
 		return err
 	}
@@ -152,7 +154,7 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 
 	s.BeforeDown = func(script string, line int) {
 		i.logger.Warn("initialization script runs the down half of a migration", "file", script, "line", line,
-			"hint", "run such migrations with their own tool, or pass only their up halves to --init")
+			"hint", "run such migrations with their own tool, or remove their down halves")
 	}
 
 	s.Failed = func(err error) {

@@ -31,7 +31,7 @@ func findScripts(paths []string, logger *slog.Logger) (scripts []string, err err
 
 		if nested != "" {
 			logger.Warn("ignoring the initialization scripts in subdirectories", "directory", path, "example", nested,
-				"hint", "run such migrations with their own tool, or pass each subdirectory with its own --init")
+				"hint", "run such migrations with their own tool, or pass each script that you need with its own --init")
 		}
 
 		for _, file := range files {
@@ -69,8 +69,8 @@ func hasScriptName(file string) bool {
 	return strings.HasSuffix(file, ".sql") || strings.HasSuffix(file, ".sql.gz")
 }
 
-// maxDepth is the number of levels of subdirectories that nestedScript searches. It also ends a loop of links.
-const maxDepth = 3
+// maxSearched is the number of entries at which nestedScript gives up. It also ends a loop of links.
+const maxSearched = 10_000
 
 // nestedScript returns one script from the subdirectories among the entries of a directory. It returns "" if they have
 // none, or if an entry is a script itself.
@@ -79,16 +79,13 @@ func nestedScript(entries []string) string {
 		return ""
 	}
 
-	for range maxDepth {
-		var below []string
-		for _, entry := range entries {
-			files, _ := visibleFiles(entry) // The entry may be a file, or unreadable.
-			if i := slices.IndexFunc(files, hasScriptName); i >= 0 {
-				return files[i]
-			}
-			below = append(below, files...)
+	queue := slices.Clone(entries)
+	for next := 0; next < min(len(queue), maxSearched); next++ {
+		files, _ := visibleFiles(queue[next]) // The entry may be a file, or unreadable.
+		if i := slices.IndexFunc(files, hasScriptName); i >= 0 {
+			return files[i]
 		}
-		entries = below
+		queue = append(queue, files[:min(len(files), max(0, maxSearched-len(queue)))]...)
 	}
 
 	return ""
