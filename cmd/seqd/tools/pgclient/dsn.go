@@ -19,12 +19,12 @@ var parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.]*$`)
 // parseDSN is like ParseConnectionString, but also accepts the name of a database.
 func parseDSN(dsn string) (*conninfo.Params, error) {
 	var p *conninfo.Params
-	expanded, err := expandBareWord(dsn)
+	dsn, err := expandBareWord(dsn)
 	if err == nil {
-		p, err = ParseConnectionString(expanded)
+		p, err = ParseConnectionString(dsn)
 	}
 	if err != nil {
-		return nil, errors.New("invalid connection string: " + pgsql.Printable(err.Error()) + connstring.Invisible(dsn))
+		return nil, errors.New("invalid connection string: " + pgsql.Printable(err.Error()))
 	}
 
 	return p, nil
@@ -36,6 +36,22 @@ func parseDSN(dsn string) (*conninfo.Params, error) {
 // An unknown keyword is a server setting, but only in a string that names its server. Otherwise a typing error such as
 // "hots=db1" would send the user's credentials to the local socket.
 func ParseConnectionString(dsn string) (*conninfo.Params, error) {
+	p, err := parseChecked(dsn)
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", err, connstring.Invisible(dsn))
+	}
+	return p, nil
+}
+
+// joinedKeyword matches a keyword that chooses the database, after a space that is no separator, such as a no-break
+// space. The parameter would silently keep its default, so that a tool could use another database.
+var joinedKeyword = regexp.MustCompile(`[^\PZ ](host|hostaddr|port|dbname|service) *=`)
+
+func parseChecked(dsn string) (*conninfo.Params, error) {
+	if m := joinedKeyword.FindStringSubmatch(dsn); m != nil {
+		return nil, fmt.Errorf("%s is not separated from the text before it", m[1])
+	}
+
 	p, err := conninfo.Parse(dsn)
 	if err != nil {
 		return nil, err

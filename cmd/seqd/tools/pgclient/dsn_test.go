@@ -15,6 +15,7 @@ func TestParseDSN(t *testing.T) {
 		"my shop",
 		"shop.v2",
 		"dbname='a:b'",
+		"dbname=my\u00a0shop password=a\u00a0b=c",
 		"dbname=shop application_name=x TimeZone=UTC",
 		"postgres:///shop",
 		"host=127.0.0.1 statement_timeout=5",
@@ -40,6 +41,8 @@ func TestParseDSN(t *testing.T) {
 		"hots=127.0.0.1 password=secret",
 		"Host=127.0.0.1;Password=secret",
 		"hostaddr=localhost",
+		"host=127.0.0.1 password=secret\u00a0dbname=shop",
+		"host=127.0.0.1 application_name=x\u202fport = 1",
 		"postgres://me:secret@/shop?hots=127.0.0.1",
 	} {
 		_, err := parseDSN(dsn)
@@ -54,6 +57,7 @@ func TestErrorsNameInvisibleCharacters(t *testing.T) {
 	closed := "host=" + conninfo.Quote(t.TempDir())
 	for dsn, want := range map[string]bool{
 		closed + " port=5432\u00a0user=me":            true,
+		closed + " dbname=shop\u00a0":                 true,
 		closed + " \u00a0port=5432":                   true,
 		closed + " user=me\u00a0password=secret":      true,
 		closed + " password=secret\u00a0dbname=shop":  true,
