@@ -104,13 +104,17 @@ func preparePrograms(t *testing.T) []program {
 		}
 	}
 
+	// With such small blocks, these programs would bypass their cache. Only that for psycopg2 does so here.
+	const bypass = "BLOCK_SIZE == 1"
 	ids := source(t, "ids.py") + driver(t, "pace.py")
+	ruby := source(t, "seqd.rb") + driver(t, "pace.rb")
+
 	return []program{
 		goProgram(t),
 		javaProgram(t),
-		script("psycopg", python, "-c", ids),
+		script("psycopg", python, "-c", replace(t, ids, bypass, "False")),
 		script("psycopg2", python, "-c", replace(t, ids, "import psycopg\n", "import psycopg2 as psycopg\n")),
-		script("ruby-pg", "ruby", "-e", source(t, "seqd.rb")+driver(t, "pace.rb")),
+		script("ruby-pg", "ruby", "-e", replace(t, ruby, bypass, "false")),
 		script("node-postgres", node, "-e", source(t, "orders.js")+driver(t, "pace.js")),
 	}
 }

@@ -96,7 +96,7 @@ func exampleQuery(t *testing.T, file, pattern string, args ...any) string {
 		t.Fatalf("%s has no query that starts with %s", file, pattern)
 	}
 
-	return fmt.Sprintf(string(match[1]), args...)
+	return fmt.Sprintf(strings.ReplaceAll(string(match[1]), "{BLOCK_SIZE}", "1000"), args...)
 }
 
 // bytesAllocatedBy returns the least heap memory that a statement allocates in several runs, which excludes caches.
