@@ -3,6 +3,7 @@ package testserver
 import (
 	"errors"
 	"io"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -23,10 +24,10 @@ func TestLoggingSettings(t *testing.T) {
 	statement := func(message, sql string) string { return "msg=" + message + ` statement="` + sql + "\"\n" }
 
 	for setting, want := range map[string]string{
-		"timezone=UTC":        "",
-		"log_statement=none":  "",
-		"log_connections=off": "",
-		"log_statement=all":   statement("statement", create) + statement("statement", raise),
+		"timezone=UTC":                          "",
+		"log_statement=none":                    "",
+		"log_connections=off\nlog_lock_waits=0": "",
+		"log_statement=all":                     statement("statement", create) + statement("statement", raise),
 		" LOG_STATEMENT = ddl\nlog_duration=on": statement("statement", create) +
 			strings.Repeat(`msg="statement done"`+"\n", 2),
 		"log_min_duration_statement=0": statement(`"statement done"`, create) + statement(`"statement done"`, raise),
@@ -49,28 +50,45 @@ func TestLoggingSettings(t *testing.T) {
 	}
 }
 
-// TestPagerGetsAllStatements reads standard error only after seqd run would otherwise have given up on it.
-func TestPagerGetsAllStatements(t *testing.T) {
-	testskip.Slow(t, testskip.TakesLong)
-	t.Parallel()
+// manyStatements is a number of statements whose log does not fit into a pipe.
+const manyStatements = 3000
 
-	const statements = 3000
-	cmd := command(t, "--set", "log_statement=all", "--", pgserver.Program(t, "psql"), "-XAt")
-	cmd.Stdin = strings.NewReader(strings.Repeat("SELECT 1;\n", statements))
+// startUnread runs many statements and then a shell command, without reading standard error.
+func startUnread(t *testing.T, then string) (*exec.Cmd, io.Reader) {
+	cmd := command(t, "--set", "log_statement=all", "--", "sh", "-c", pgserver.Program(t, "psql")+" -XAt; "+then)
+	cmd.Stdin = strings.NewReader(strings.Repeat("SELECT 1;\n", manyStatements))
 	stdout, err := cmd.StdoutPipe()
 	must.OK(t, err)
 	stderr, err := cmd.StderrPipe()
 	must.OK(t, err)
 	must.OK(t, cmd.Start())
 
-	_, err = io.ReadFull(stdout, make([]byte, statements*len("1\n")))
+	_, err = io.ReadFull(stdout, make([]byte, manyStatements*len("1\n")))
 	must.OK(t, err)
+	return cmd, stderr
+}
+
+func TestSignalEndsARunWhoseLogIsUnread(t *testing.T) {
+	t.Parallel()
+
+	cmd, _ := startUnread(t, "kill -TERM $PPID; exec sleep 600")
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 143 {
+		t.Errorf("got %v, want the status 143", err)
+	}
+}
+
+// TestPagerGetsAllStatements reads standard error only after seqd run would otherwise have given up on it.
+func TestPagerGetsAllStatements(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
+	t.Parallel()
+
+	cmd, stderr := startUnread(t, "true")
 	time.Sleep(3 * time.Second)
 
 	log, err := io.ReadAll(stderr)
 	must.OK(t, errors.Join(err, cmd.Wait()))
-	if got := strings.Count(string(log), "SELECT 1;"); got != statements {
-		t.Errorf("got %d statements, want %d", got, statements)
+	if got := strings.Count(string(log), "SELECT 1;"); got != manyStatements {
+		t.Errorf("got %d statements, want %d", got, manyStatements)
 	}
 }
 

@@ -21,10 +21,11 @@ var messagesOf = map[string]string{
 }
 
 var (
-	// unsupportedLog matches PostgreSQL's other settings that select messages, and logsNothing their values that do not.
+	// unsupportedLog matches PostgreSQL's other settings that select messages.
 	unsupportedLog = regexp.MustCompile(
 		`^log_(connections|disconnections|lock_waits|\w+_stats|min_error_statement|min_duration_sample|transaction_\w+)$`)
-	logsNothing = regexp.MustCompile(`(?i)^(off|false|no|0|-1|fatal|panic)$`)
+	// logsNothing matches an assignment that turns one of them off. For a duration, 0 selects all statements.
+	logsNothing = regexp.MustCompile(`(?i)(=(off|false|no|-1|fatal|panic)|(s|rate)=0)$`)
 )
 
 // requestedMessages returns the start of each message that the values of --set ask for. It also returns a warning for
@@ -35,7 +36,7 @@ func requestedMessages(set []string) (messages, warnings []string) {
 		switch {
 		case messagesOf[name] != "":
 			messages = append(messages, messagesOf[name])
-		case unsupportedLog.MatchString(name) && !logsNothing.MatchString(value):
+		case unsupportedLog.MatchString(name) && !logsNothing.MatchString(name+"="+value):
 			warnings = append(warnings, "--set "+name+" has no effect; seqd supports only these logging settings: "+
 				strings.Join(slices.Sorted(maps.Keys(messagesOf)), ", "))
 		}

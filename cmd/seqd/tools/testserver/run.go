@@ -48,12 +48,13 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 	}
 
 	requested, ineffective := requestedMessages(c.Set)
-	if requested != nil {
-		defer errOut.Wait() // Signals have their default effect again by then.
-	}
-
 	signals := catchSignals()
-	defer signals.close()
+	defer func() {
+		signals.close()
+		if requested != nil && !signals.received { // A caller that sends a signal may no longer read the log.
+			errOut.Wait()
+		}
+	}()
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
 	files := readDotenv(cmp.Or(dir, "."))
@@ -81,6 +82,7 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 			words[0])
 		return exitServerFailed
 	case sig := <-signals.caught:
+		signals.received = true
 		return exitSignaled + int(sig.(syscall.Signal))
 	}
 

@@ -23,6 +23,7 @@ var relayed = slices.DeleteFunc([]os.Signal{
 // dies from any of these signals. If the witness has survived, the signal was sent to this process alone.
 type relay struct {
 	caught      chan os.Signal
+	received    bool // This process has caught a signal.
 	interrupted bool // SIGINT has killed the command.
 }
 
@@ -43,6 +44,7 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 		case <-exited:
 			return
 		case sig := <-r.caught:
+			r.received = true
 			old := current
 			current = startWitness()
 			if group, _ := syscall.Getpgid(command.Pid); old.stop() != sig || group != syscall.Getpgrp() {
@@ -56,6 +58,8 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 // continues its script after Ctrl-C unless its child dies from the signal.
 func (r *relay) close() {
 	signal.Stop(r.caught)
+	r.received = r.received || len(r.caught) > 0
+
 	if r.interrupted && slices.Contains(relayed, os.Signal(syscall.SIGINT)) {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
 		time.Sleep(time.Second) // Another thread may handle the signal.
