@@ -43,13 +43,17 @@ func ParseConnectionString(dsn string) (*conninfo.Params, error) {
 	return p, nil
 }
 
-// joinedKeyword matches a keyword that chooses the database, after a space that is no separator, such as a no-break
-// space. The parameter would silently keep its default, so that a tool could use another database.
-var joinedKeyword = regexp.MustCompile(`[^\PZ ](host|hostaddr|port|dbname|service) *=`)
+var (
+	// joinedKeyword matches a keyword that chooses the database, after a space that is no separator, such as a no-break
+	// space. The parameter would silently keep its default, so that a tool could use another database.
+	joinedKeyword = regexp.MustCompile(`[^\PZ ](host|hostaddr|port|dbname|service) *=`)
+	quotedValue   = regexp.MustCompile(`(?s)=\s*'(?:\\.|[^'\\])*'`)
+)
 
 func parseChecked(dsn string) (*conninfo.Params, error) {
-	if m := joinedKeyword.FindStringSubmatch(dsn); m != nil {
-		return nil, fmt.Errorf("%s is not separated from the text before it", m[1])
+	joined := joinedKeyword.FindStringSubmatch(quotedValue.ReplaceAllString(dsn, "="))
+	if joined != nil && connstring.SplitURL(dsn) == nil {
+		return nil, fmt.Errorf("expected an ordinary space before %s", joined[1])
 	}
 
 	p, err := conninfo.Parse(dsn)

@@ -15,6 +15,8 @@ func TestParseDSN(t *testing.T) {
 		"my shop",
 		"shop.v2",
 		"dbname='a:b'",
+		"password='a\u00a0port=1'",
+		"postgres://me:a\u00a0port=1@127.0.0.1",
 		"dbname=my\u00a0shop password=a\u00a0b=c",
 		"dbname=shop application_name=x TimeZone=UTC",
 		"postgres:///shop",
@@ -42,7 +44,7 @@ func TestParseDSN(t *testing.T) {
 		"Host=127.0.0.1;Password=secret",
 		"hostaddr=localhost",
 		"host=127.0.0.1 password=secret\u00a0dbname=shop",
-		"host=127.0.0.1 application_name=x\u202fport = 1",
+		"host=127.0.0.1 application_name=x\u202fport=1",
 		"postgres://me:secret@/shop?hots=127.0.0.1",
 	} {
 		_, err := parseDSN(dsn)

@@ -44,3 +44,14 @@ func TestReadableTimeout(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestConnectionErrorNamesAnInvisibleCharacter(t *testing.T) {
+	d, err := ParseDSN("postgres://u@" + ports.AddrForTest(t) + "/shop\u00a0")
+	if err == nil {
+		err = (&Target{params: d.Params}).chooseServer(t.Context())
+	}
+
+	if err == nil || !strings.HasPrefix(err.Error(), "cannot connect") || !strings.Contains(err.Error(), "U+00A0") {
+		t.Error(err)
+	}
+}
