@@ -20,11 +20,12 @@ var (
 	// upComment and downComment match the comments of goose, sql-migrate, dbmate, node-pg-migrate and Play. The latter
 	// also matches those of tern and MyBatis.
 	upComment = regexp.MustCompile(
-		`(?i)^--+\s*((\+goose\s+up|\+migrate\s+up|migrate:up|!ups)\b|up( migration)?\s*$)`)
+		`(?i)^--+\s*((\+goose\s+up|\+migrate\s+up|migrate:up|!ups)\b|up migration\s*$)`)
 	downComment = regexp.MustCompile(
 		`(?i)^--+\s*((\+goose\s+down|\+migrate\s+down|migrate:down|!downs|//\s*@undo)\b|down migration\s*$|` +
 			`create above / drop below --)`)
-	// bareDownComment could mean something else, so it counts only in an up half.
+	// These comments could mean something else, so they count only in this order.
+	bareUpComment   = regexp.MustCompile(`(?i)^--\s*up\s*$`)
 	bareDownComment = regexp.MustCompile(`(?i)^--\s*down\s*$`)
 
 	// downName matches the file names of golang-migrate, sqlx, Diesel, yoyo, Postgrator and Flyway.
@@ -50,7 +51,7 @@ func halfOfFile(path string) half {
 // after returns the half that follows a comment in h.
 func (h half) after(comment string) half {
 	switch {
-	case upComment.MatchString(comment):
+	case upComment.MatchString(comment), h == unmarked && bareUpComment.MatchString(comment):
 		return up
 	case downComment.MatchString(comment), h == up && bareDownComment.MatchString(comment):
 		return down

@@ -19,6 +19,7 @@ func TestDownHalves(t *testing.T) {
 		"-- migrate:up\na;\n-- migrate:down\n-- b;\n/* c; */\n":             "",
 		"-- !Ups\na;\n--- !Downs\nb;":                                       "b;",
 		"-- Up\na;\n-----\n-- Down\n-----\nb;":                              "b;",
+		"-- migrate:down\n-- Up\nb;":                                        "b;",
 		"a;\n-- down\nb;":                                                   "",
 		"-- migrate:down\n-- migrate:up\na;":                                "",
 		"-- This has no +goose Down, because migrate:down is lossy.\na;":    "",

@@ -69,7 +69,7 @@ func hasScriptName(file string) bool {
 	return strings.HasSuffix(file, ".sql") || strings.HasSuffix(file, ".sql.gz")
 }
 
-// maxSearched is the number of entries at which nestedScript gives up. It also ends a loop of links.
+// maxSearched is the number of directory entries after which nestedScript gives up. It also ends a loop of links.
 const maxSearched = 10_000
 
 // nestedScript returns one script from the subdirectories among the entries of a directory. It returns "" if they have
@@ -80,12 +80,12 @@ func nestedScript(entries []string) string {
 	}
 
 	queue := slices.Clone(entries)
-	for next := 0; next < min(len(queue), maxSearched); next++ {
+	for next := 0; next < len(queue) && len(queue) < len(entries)+maxSearched; next++ {
 		files, _ := visibleFiles(queue[next]) // The entry may be a file, or unreadable.
 		if i := slices.IndexFunc(files, hasScriptName); i >= 0 {
 			return files[i]
 		}
-		queue = append(queue, files[:min(len(files), max(0, maxSearched-len(queue)))]...)
+		queue = append(queue, files...)
 	}
 
 	return ""
