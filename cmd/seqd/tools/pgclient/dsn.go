@@ -50,6 +50,7 @@ var (
 	quotedValue   = regexp.MustCompile(`(?s)=\s*'(?:\\.|[^'\\])*'`)
 )
 
+// parseChecked is ParseConnectionString without the hint about invisible characters.
 func parseChecked(dsn string) (*conninfo.Params, error) {
 	joined := joinedKeyword.FindStringSubmatch(quotedValue.ReplaceAllString(dsn, "="))
 	if joined != nil && connstring.SplitURL(dsn) == nil {

@@ -24,7 +24,7 @@ var (
 	// unsupportedLog matches PostgreSQL's other settings that select messages.
 	unsupportedLog = regexp.MustCompile(
 		`^log_(connections|disconnections|lock_waits|\w+_stats|min_error_statement|min_duration_sample|transaction_\w+)$`)
-	// logsNothing matches an assignment that turns one of them off. For a duration, 0 selects all statements.
+	// logsNothing matches an assignment that turns one of them off. So does 0, but only for a switch or a rate.
 	logsNothing = regexp.MustCompile(`(?i)(=(off|false|no|-1|fatal|panic)|(s|rate)=0)$`)
 )
 
@@ -51,8 +51,8 @@ var infoLine = regexp.MustCompile(`^time=\S+ level=INFO msg="?`)
 // maxProblems is the number of lines that are kept for the report of a failure.
 const maxProblems = 400
 
-// serverLog sorts the lines of the server log. Only the goroutine that calls read may use its other fields until the
-// server has exited.
+// serverLog sorts the lines of the server log. Until the server has exited, only the goroutine that calls read may use
+// the fields from isReady on.
 type serverLog struct {
 	requested []string // The result of requestedMessages.
 	out       io.Writer
