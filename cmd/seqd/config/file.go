@@ -132,7 +132,7 @@ func (f *file) Validate(app *kong.Application) error {
 			continue
 		}
 		for _, flag := range n.Flags {
-			if readsShared(flag) && flag.Name != "help" && flag.Name != "config" {
+			if readsShared(flag) && isSetting(flag) && flag.Name != "config" {
 				known = append(known, flag.Name)
 			}
 		}

@@ -101,12 +101,15 @@ func areFindingKinds(text string) bool {
 	})
 }
 
+// isSetting reports whether a flag can have a variable or a configuration key. The others describe one invocation.
+func isSetting(flag *kong.Flag) bool { return flag.Name != "help" && flag.Name != "parent-pid" }
+
 // assignVariables decides which variables each flag reads.
 func assignVariables(k *kong.Kong) error {
 	readers := sharedReaders()
 	for todo := []*kong.Node{k.Model.Node}; len(todo) > 0; todo = append(todo[1:], todo[0].Children...) {
 		for _, flag := range todo[0].Flags {
-			if flag.Name == "help" {
+			if !isSetting(flag) {
 				continue
 			}
 			if !mayShare(todo[0].Path(), readers[flag.Name]) {

@@ -217,3 +217,17 @@ func TestRestoreRejectsTheSharedDryRun(t *testing.T) {
 		t.Errorf("the command's own variable does not decide: %v", err)
 	}
 }
+
+// TestOnlyTheFlagNamesAParent matters because a server stops at once if its parent is another process.
+func TestOnlyTheFlagNamesAParent(t *testing.T) {
+	t.Setenv("SEQD_PARENT_PID", "1")
+	if s, err := withFile(t, ""); err != nil || s.ParentPID != 0 {
+		t.Errorf("with the variable: got %+v and %v", s, err)
+	}
+	if s, err := withFile(t, "", "--parent-pid=7"); err != nil || s.ParentPID != 7 {
+		t.Errorf("with the flag: got %+v and %v", s, err)
+	}
+	if _, err := withFile(t, "parent-pid: 1"); err == nil || !strings.Contains(err.Error(), "unknown setting") {
+		t.Errorf("with the key: got %v", err)
+	}
+}

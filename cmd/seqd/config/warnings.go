@@ -157,7 +157,7 @@ type flagSet struct {
 func flagsOf(flags []*kong.Flag) flagSet {
 	set := flagSet{variables: map[string]bool{}, variableOf: map[string]string{}}
 	for _, flag := range flags {
-		if flag.Name != "help" {
+		if isSetting(flag) {
 			set.names = append(set.names, flag.Name)
 			set.variableOf[flag.Name] = ownVariable(flag)
 		}

@@ -12,6 +12,7 @@ func TestWarnings(t *testing.T) {
 		{variable: "SEQD_DATADIR=/srv",
 			want: `unknown environment variable: "SEQD_DATADIR"; did you mean SEQD_DATA_DIR?`},
 		{variable: "seqd_listen=127.0.0.1:1", want: "did you mean SEQD_LISTEN?"},
+		{variable: "SEQD_PARENT_PID=1", want: `unknown environment variable: "SEQD_PARENT_PID"`},
 		{variable: "SEQD_COLOUR=red", want: "seqd help serve"},
 		{variable: "SEQD_PORT=6000", want: `no effect on the server: "SEQD_PORT"; did you mean SEQD_LISTEN?`},
 		{variable: "SEQD_NODE=alpha", want: "did you mean SEQD_NODE_ID?"},
