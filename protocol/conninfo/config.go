@@ -163,6 +163,15 @@ func ConfigAlone(text string) (*pgx.ConnConfig, error) {
 	return p.Config(p.Hosts[0])
 }
 
+// Unlogged adds the settings that keep a session's statements out of the server log to its startup parameters, and
+// returns them. Only a superuser can log in with those.
+func Unlogged(parameters map[string]string) map[string]string {
+	parameters["log_statement"] = "none"
+	parameters["log_duration"] = "off"
+	parameters["log_min_duration_statement"] = "-1"
+	return parameters
+}
+
 // InProcess returns the configuration for a server in this process. The function dial returns a connection that needs
 // no authentication.
 func InProcess(user, database string, dial func() net.Conn) (*pgx.ConnConfig, error) {

@@ -38,11 +38,10 @@ func (x *runningServer) connectInProcess(ctx context.Context, from net.Addr) (*p
 	}
 
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
-	cfg.RuntimeParams = map[string]string{
+	cfg.RuntimeParams = conninfo.Unlogged(map[string]string{
 		"application_name": "seqd console", "default_transaction_read_only": "on", "search_path": "pg_catalog",
 		"statement_timeout": consoleStatementTimeout,
-		"log_statement":     "none", "log_duration": "off", "log_min_duration_statement": "-1",
-	}
+	})
 
 	return pgx.ConnectConfig(ctx, cfg)
 }

@@ -89,9 +89,7 @@ func (i *initializer) renameSuperuser(ctx context.Context, user string) error {
 
 // exec runs one statement in a new session, without statement logging.
 func (i *initializer) exec(ctx context.Context, user, sql string) error {
-	s := i.session(i.logger, map[string]string{
-		"log_statement": "none", "log_duration": "off", "log_min_duration_statement": "-1",
-	})
+	s := i.session(i.logger, conninfo.Unlogged(map[string]string{}))
 	if err := s.Open(ctx, user, defaultName); err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func (s *server) ask(a address, f func(context.Context, *pgx.Conn) error) error 
 		"role":                          "none",
 	}
 	if s.log.requested != nil { // The user wants to see only the command's statements.
-		config.RuntimeParams["options"] = "-c log_statement=none -c log_duration=off -c log_min_duration_statement=-1"
+		config.RuntimeParams = conninfo.Unlogged(config.RuntimeParams)
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
