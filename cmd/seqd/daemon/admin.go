@@ -12,7 +12,6 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/daemon/console"
-	"seqd/cmd/seqd/machine"
 	"seqd/protocol/logsink"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
@@ -89,7 +88,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusalAuditor, claim *
 // in x.
 func (w *adminServer) attach(x *runningServer) {
 	if w != nil {
-		x.memory = availableMemory(machine.Memory(), "/")
+		x.memory = availableMemory()
 		x.storage.read = func() storageState { return readStorage(x.node) }
 		w.current.Store(x)
 	}
