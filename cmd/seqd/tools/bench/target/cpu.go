@@ -205,10 +205,14 @@ func (m *cpuReader) listener(ctx context.Context, host string, port int) (int, e
 		}
 	}
 
-	all, _ := m.processes(ctx) // Without /proc, no process holds the socket.
+	var all map[int]process
+	if len(inodes) > 0 {
+		all, _ = m.processes(ctx) // After an error, no process is found.
+	}
+
 	var holders []int
 	for pid := range all {
-		if len(inodes) > 0 && ctx.Err() == nil && m.holds(ctx, pid, inodes) {
+		if ctx.Err() == nil && m.holds(ctx, pid, inodes) {
 			holders = append(holders, pid)
 		}
 	}
