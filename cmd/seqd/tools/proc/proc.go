@@ -1,6 +1,6 @@
 // Package proc runs a server as a child process, for seqd run, seqd bench and the end-to-end tests. It collects the
-// child's output, reports when it exits, and sends signals to it by process ID. The child need not outlive a parent that
-// is killed: see ParentFlag for seqd's own server, and DiesWithParent for any program on Linux.
+// child's output, reports when it exits, and sends signals to it by process ID. To stop the child if this process is
+// killed, use ParentFlag for a seqd server. For another program, use DiesWithParent, which works only on Linux.
 package proc
 
 import (
