@@ -26,7 +26,7 @@ This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the c
 
 // testCopy follows the procedure after a restore, whose first step would otherwise stop production for a rehearsal.
 const testCopy = `
-For a test copy, leave production running, and follow docs/backup-and-recovery.md#restoring-a-test-copy instead.
+For a test copy, leave production running, and follow docs/backup.md#restoring-a-test-copy instead.
 `
 
 // rehearsal replaces testCopy if the backup was read from an archive, which is how an operator checks it.

@@ -67,7 +67,7 @@ spec:
             - {name: SEQD_CLUSTER_CA, value: /etc/seqd/nodes/ca.crt}
             resources:
               requests: {cpu: 100m, memory: 256Mi}
-              limits: {memory: 2Gi}  # See docs/backup-and-recovery.md#memory.
+              limits: {memory: 2Gi}  # See docs/backup.md#memory.
             securityContext:
               allowPrivilegeEscalation: false
               readOnlyRootFilesystem: true

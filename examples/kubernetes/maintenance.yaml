@@ -26,7 +26,7 @@ spec:
     - {name: ARCHIVE_URL, valueFrom: {secretKeyRef: {name: seqd-archive, key: url, optional: true}}}
     resources:
       requests: {cpu: 100m, memory: 256Mi}
-      limits: {memory: 3Gi}  # See docs/backup-and-recovery.md#memory.
+      limits: {memory: 3Gi}  # See docs/backup.md#memory.
     securityContext:
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true

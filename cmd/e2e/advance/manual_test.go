@@ -177,7 +177,7 @@ func TestRehearsal(t *testing.T) {
 	t.Parallel()
 
 	const section = "Restoring a test copy"
-	blocks := commandsOf(t, restorePage, section)
+	blocks := commandsOf(t, "docs/backup.md", section)
 
 	c := newShop(t, manualSequences+manualTickets)
 	c.useShop(3)

@@ -63,7 +63,7 @@ func growth(s *site) {
 	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
-	s.follow("docs/backup-and-recovery.md", "Taking a backup")
+	s.follow("docs/backup.md", "Taking a backup")
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	s.endHold()
 	c.nextvalAt(1)
@@ -150,7 +150,7 @@ func clusterLifecycle(s *site) {
 	s.awaitCluster(db1)
 	c.nextvalAt(3)
 
-	s.follow("docs/backup-and-recovery.md", "Taking a backup")
+	s.follow("docs/backup.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
 	s.follow("docs/backup-and-recovery.md", "1. Stop the old cluster and its clients")
 	s.skipRestore()

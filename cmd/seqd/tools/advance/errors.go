@@ -47,7 +47,7 @@ func (r *run) stillWritten(what string) error {
 	remedy := "Stop the applications and any old generator, and run the command again"
 	if slices.ContainsFunc(r.report.Results, (*Result).isSuspended) {
 		remedy = "In a real restore, stop the applications, the old cluster and any old generator, and run the command again. " +
-			`In a rehearsal, leave production running, and follow "Restoring a test copy" in docs/backup-and-recovery.md`
+			`In a rehearsal, leave production running, and follow "Restoring a test copy" in docs/backup.md`
 	}
 
 	return stillAhead("IDs are still being stored that seqd has not returned: %s. %s", what, remedy)
