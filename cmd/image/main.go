@@ -1,6 +1,6 @@
 // Command image is the second program in seqd's container image. It provides the entry point and the few commands
 // that users of the postgres image expect, and selects one by the name under which it is run. See
-// docs/testing.md.
+// docs/containers.md.
 package main
 
 import (

@@ -161,7 +161,7 @@ func loadAndRun(p podman) {
 	p.t.Cleanup(p.removeAll)
 	here := strings.NewReplacer("dist/seqd-*-image-amd64.tar", pack(p.t, "image", p.t.TempDir()),
 		"docker run", "docker run "+runFlags, "-p 127.0.0.1:5432:5432", "")
-	for _, block := range manual.Blocks(here.Replace(manual.Section(p.t, "docs/testing.md", "The container image"))) {
+	for _, block := range manual.Blocks(here.Replace(manual.Section(p.t, "docs/containers.md", "The container image"))) {
 		for _, command := range block.Commands {
 			p.expect(anything, strings.Fields(strings.TrimPrefix(command, "docker "))...)
 		}
