@@ -12,7 +12,7 @@ import (
 
 const referenceHead = `# Reference
 
-<!-- Generated from the code and cmd/packaging/texts/limits.txt. To update this page, run: go test ./cmd/packaging/texts -rewrite -->
+<!-- Generated from the code and cmd/packaging/texts/*.txt. To update this page, run: go test ./cmd/packaging/texts -rewrite -->
 
 This page lists the [commands and flags](#commands), [metrics](#metrics) and [limits](#limits).
 
@@ -34,6 +34,17 @@ seqd feed --metrics. Those with seqd_advance and seqd_doctor come from the optio
 //
 //go:embed limits.txt
 var limits string
+
+// The following texts are written by hand too.
+var (
+	//go:embed run.txt
+	runRules string
+	//go:embed bench.txt
+	benchRules string
+)
+
+// rules maps a command's name to the rules that follow its flags. They are too long for its help.
+var rules = map[string]string{"run": runRules, "bench": benchRules}
 
 // Metric describes a Prometheus metric. Labels is a comma-separated list.
 type Metric struct{ Name, Labels, Help string }
@@ -107,6 +118,10 @@ func referenceSection(b *strings.Builder, c, base config.Command) {
 
 	if shared != nil {
 		fmt.Fprintf(b, "- %s: As for [seqd %s](#seqd-%[2]s).\n", strings.Join(shared, ", "), base.Name)
+	}
+
+	if text := rules[c.Name]; text != "" {
+		b.WriteString("\n" + text)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// This file implements the numbered rules under "Redirected addresses" in docs/testing.md.
+// This file implements the numbered rules under "Redirected addresses" in docs/reference.md.
 //
 // An application puts its address together from its variables, its .env files, libpq's variables and its own defaults.
 // If only some of those parts were redirected, the tests could reach another database of the real server.
