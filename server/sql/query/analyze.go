@@ -59,8 +59,8 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 		return nil, err
 	}
 
-	q.reaches = l.reaches
-	q.near = l.near
+	q.outerLevels = l.outerLevels
+	q.readsParentRow = l.readsParentRow
 	q.volatile = q.computeVolatile()
 	leaveLevel(l, s.a.reusable[outside:])
 	return q, nil

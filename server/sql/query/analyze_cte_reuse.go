@@ -20,7 +20,7 @@ type reuse struct {
 func leaveLevel(l *level, inside []*reuse) {
 	for _, r := range inside {
 		r.passed++
-		if l.near && (r.depends == 0 || r.depends > r.passed) {
+		if l.readsParentRow && (r.depends == 0 || r.depends > r.passed) {
 			r.holder = r.passed
 		}
 	}
@@ -53,7 +53,7 @@ func (a *analyzer) reuseFunction(fn *fromFunction) {
 		case *columnExpr, *outerAggExpr, *aggExpr, *groupingExpr:
 			return true
 		case *sublinkExpr:
-			return e.q.reaches > 0
+			return e.q.outerLevels > 0
 		}
 		return false
 	}

@@ -95,7 +95,7 @@ func (t *trail) attach(c *cte) error {
 		}
 	}
 
-	goesOn := &goesOnExpr{info: typed(pgtypes.Bool, 0)}
+	goesOn := &notCycleExpr{info: typed(pgtypes.Bool, 0)}
 	if t.cycle != nil {
 		goesOn.marks = []expr{q.right.targets[len(q.right.targets)-2], t.marks[0]}
 	}
@@ -104,14 +104,14 @@ func (t *trail) attach(c *cte) error {
 	return nil
 }
 
-// goesOnExpr reports whether the recursion continues from the parent row. It does unless that row closed a cycle. The
+// notCycleExpr reports whether the recursion continues from the parent row. It does unless that row closed a cycle. The
 // expression has no SQL syntax, so a view that contains it is shown as it was written.
-type goesOnExpr struct {
+type notCycleExpr struct {
 	info
 	marks []expr // The parent row's mark and the mark for a cycle; nil without CYCLE.
 }
 
-func (e *goesOnExpr) eval(f *frame) (_ value, err error) {
+func (e *notCycleExpr) eval(f *frame) (_ value, err error) {
 	var v [2]value
 	for i, mark := range e.marks {
 		if v[i], err = mark.eval(f); err != nil || v[i].IsNull() {

@@ -56,7 +56,7 @@ func (a *analyzer) grow(bytes int) error {
 		}
 	}
 
-	a.grown += bytes
+	a.chargedBytes += bytes
 	return a.memory.Take(bytes)
 }
 

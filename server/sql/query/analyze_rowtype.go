@@ -84,7 +84,7 @@ func (c *callExpr) outShape() (fields []rowField) {
 func (a *analyzer) compositeFields(typ pgtypes.OID) []rowField {
 	described := describeType(a.s, namespace.Declared{Type: typ})
 	if v := a.viewing(); v != nil && pgtypes.IsTableRow(typ) {
-		return v.fieldsThen(described.Table)
+		return v.originalFields(described.Table)
 	}
 	return shapeOf(described.Fields)
 }
@@ -144,13 +144,13 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 		inner = ind.Arg
 	}
 
-	before := s.a.grown
+	before := s.a.chargedBytes
 	e, err := s.expr(inner)
 	if err != nil {
 		return err
 	}
 
-	return s.spreadFields(e, s.a.grown-before, ind.Pos, out)
+	return s.spreadFields(e, s.a.chargedBytes-before, ind.Pos, out)
 }
 
 // spreadFields adds a target for each field of a row. size is the memory in bytes that the expression takes.

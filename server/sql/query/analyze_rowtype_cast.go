@@ -109,7 +109,7 @@ func (e *rowInputExpr) eval(f *frame) (value, error) {
 		}
 	}
 
-	return f.made(pgtypes.NewArray(&rows), nil)
+	return f.charge(pgtypes.NewArray(&rows), nil)
 }
 
 // bindPopulate implements json_populate_record and the related functions for the row type of a table.
@@ -149,13 +149,13 @@ func checkAs(to spi.Type) func(function.Session, value) (value, error) {
 // useColumns makes the view that is being created depend on all columns of a table.
 func (a *analyzer) useColumns(table engine.OID) {
 	if v := a.viewing(); v != nil {
-		v.fieldsThen(table)
+		v.originalFields(table)
 	}
 }
 
-// fieldsThen returns the fields of a table's row type as the view's query knows them: with the names that they had
+// originalFields returns the fields of a table's row type as the view's query knows them: with the names that they had
 // when the view was created, and without columns that were added later.
-func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
+func (v *viewSession) originalFields(table engine.OID) (fields []rowField) {
 	t, ok := v.Database().TableByOID(table)
 	if !ok {
 		return nil

@@ -16,10 +16,10 @@ import (
 
 // analyzer holds the state of one analysis of a statement.
 type analyzer struct {
-	s      Session
-	params *params
-	cells  int
-	kept   int
+	s             Session
+	params        *params
+	cells         int
+	subqueryCount int
 	// literals become parameters, and so do the expressions in derived. Both are nil except in AnalyzeShape.
 	literals []*parser.Const
 	derived  []expr
@@ -71,8 +71,8 @@ type analyzer struct {
 	repeats int
 	// memory accounts for the memory that the plan uses.
 	memory budget.Account
-	// grown is the number of bytes that grow has charged.
-	grown int
+	// chargedBytes is the number of bytes that grow has charged.
+	chargedBytes int
 }
 
 func (a *analyzer) newCell() int {
@@ -200,12 +200,12 @@ type level struct {
 	wins   []*windowCall
 	// windowDefs are the definitions in the WINDOW clause.
 	windowDefs []parser.WindowDef
-	// reaches is the largest number of levels out that this level refers to, or 0 if it has no outer references.
-	reaches int
+	// outerLevels is the largest number of levels out that this level refers to, or 0 if it has no outer references.
+	outerLevels int
 	// depends is the smallest number of levels out whose current row affects this level, or 0 if there is none.
 	depends int
-	// near is set if an expression reads a row of the directly enclosing level.
-	near bool
+	// readsParentRow is set if an expression reads a row of the directly enclosing level.
+	readsParentRow bool
 	// through is the view that the statement of this level changes, or nil.
 	through *viewTarget
 	// inReturning is set once the analysis of this level's statement has reached RETURNING.
@@ -265,17 +265,17 @@ func (l *level) newSlots(n int) int {
 func (l *level) refer(n int) {
 	l.dependOn(n)
 	for ; n > 0; n-- {
-		l.reaches = max(l.reaches, n)
-		l.near = l.near || n == 1
+		l.outerLevels = max(l.outerLevels, n)
+		l.readsParentRow = l.readsParentRow || n == 1
 		l = l.parent
 	}
 }
 
-// referCTE is like refer, for a reference to a WITH item. It does not set near, because the item's rows do not depend
-// on the enclosing query's current row.
+// referCTE is like refer, for a reference to a WITH item. It does not set readsParentRow, because the item's rows do
+// not depend on the enclosing query's current row.
 func (l *level) referCTE(n int) {
 	for ; n > 0; n-- {
-		l.reaches = max(l.reaches, n)
+		l.outerLevels = max(l.outerLevels, n)
 		l = l.parent
 	}
 }

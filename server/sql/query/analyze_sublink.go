@@ -35,10 +35,10 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 		kind:       n.Kind,
 		syntax:     n,
 		q:          q,
-		correlated: q.near,
-		id:         s.a.kept,
+		correlated: q.readsParentRow,
+		id:         s.a.subqueryCount,
 	}
-	s.a.kept++
+	s.a.subqueryCount++
 	if n.Test != nil {
 		return s.quantified(e, n, test)
 	}
@@ -152,9 +152,9 @@ type keptResult struct {
 // results returns up to limit rows of the subquery, or all rows if limit is 0. It uses a cached result if possible.
 func (e *sublinkExpr) results(f *frame, limit int) (*keptResult, error) {
 	if !e.correlated {
-		where := &f.execution.kept
-		if e.q.reaches > 0 { // The result depends on an outer level, so cache it for this frame only.
-			where = &f.kept
+		where := &f.execution.subqueryResults
+		if e.q.outerLevels > 0 { // The result depends on an outer level, so cache it for this frame only.
+			where = &f.subqueryResults
 		}
 		if k, ok := (*where)[e.id]; ok {
 			return k, nil
@@ -247,7 +247,7 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 		if pgtypes.ElemOf(e.q.cols[0].Type) != 0 {
 			return f.stacked(function.AccumulateArrays, pgtypes.ElemOf(e.t), elems)
 		}
-		return f.made(pgtypes.List(e.q.cols[0].Type, elems), nil)
+		return f.charge(pgtypes.List(e.q.cols[0].Type, elems), nil)
 	}
 
 	return e.quantify(f, k)

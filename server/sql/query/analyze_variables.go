@@ -70,7 +70,7 @@ func (a *analyzer) variable(v spi.Variable, at parser.Pos) expr {
 
 	a.params.types[v.Slot] = typ
 	if a.viewing() != nil && pgtypes.IsTableRow(typ) {
-		v.Type.Fields = nil // The names of the fields are bound (see fieldsThen).
+		v.Type.Fields = nil // The names of the fields are bound (see originalFields).
 	}
 
 	return &paramExpr{

@@ -14,25 +14,25 @@ import (
 // writtenItem is a FROM item with the names that it gets in the deparsed text. The text uses the current names of
 // relations and columns, and adds aliases where those names would change the meaning of the query.
 type writtenItem struct {
-	syntax      parser.TableRef
-	src         source
-	alias       *parser.Alias
-	relation    engine.OID
-	then, name  string // Names in the original query and in the output; "" for a join without an alias.
-	columns     []*writtenColumn
-	left, right *writtenItem
-	using       []*writtenColumn
+	syntax             parser.TableRef
+	src                source
+	alias              *parser.Alias
+	relation           engine.OID
+	originalName, name string // Names in the original query and in the output; "" for a join without an alias.
+	columns            []*writtenColumn
+	left, right        *writtenItem
+	using              []*writtenColumn
 }
 
 // writtenColumn is a column of a writtenItem.
 type writtenColumn struct {
 	of   *writtenItem
 	slot int
-	// then is the column's name in the original query, or "" if the column was added later. own is its name without an
-	// alias, and name is its name in the output. Both are "" if the column was dropped.
-	then, own, name string
-	joined          []*writtenColumn // Columns joined to this one by USING, which must have the same name.
-	below           *writtenColumn   // For a column of an aliased join, the underlying column inside the join.
+	// originalName is the column's name in the original query, or "" if the column was added later. own is its name
+	// without an alias, and name is its name in the output. Both are "" if the column was dropped.
+	originalName, own, name string
+	joined                  []*writtenColumn // Columns joined to this one by USING, which must have the same name.
+	below                   *writtenColumn   // For a column of an aliased join, the underlying column inside the join.
 }
 
 // nameFrom chooses the names for the FROM items of a query.
@@ -67,7 +67,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	switch n := ref.(type) {
 	case *parser.RangeVar:
 		item.alias = n.Alias
-		item.then = n.Name
+		item.originalName = n.Name
 		item.name = n.Name
 		if c, ok := src.(*cteSource); ok {
 			for i := range c.cte.cols {
@@ -79,7 +79,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	case *parser.RangeSubselect:
 		sub := src.(*subquerySource)
 		item.alias = n.Alias
-		item.then = unnamedSubquery
+		item.originalName = unnamedSubquery
 		item.name = unnamedSubquery
 		for i, c := range sub.q.cols {
 			item.add(sub.slot+i, c.Name)
@@ -94,7 +94,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	}
 
 	if item.alias != nil {
-		item.then = item.alias.Name
+		item.originalName = item.alias.Name
 		item.name = item.alias.Name
 		item.aliasColumns(item.alias.Columns)
 	}
@@ -106,7 +106,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	for _, added := range []bool{false, true} { // Columns that were added later get their names last.
 		for _, c := range item.columns {
 			l.columns[c.slot] = c
-			if c.name != "" && added == (c.then == "") {
+			if c.name != "" && added == (c.originalName == "") {
 				c.name = unusedName(c.name, func(name string) bool { return taken[name] })
 				taken[c.name] = true
 			}
@@ -117,7 +117,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 }
 
 func (item *writtenItem) add(slot int, name string) *writtenColumn {
-	c := &writtenColumn{of: item, slot: slot, then: name, own: name, name: name}
+	c := &writtenColumn{of: item, slot: slot, originalName: name, own: name, name: name}
 	item.columns = append(item.columns, c)
 	return c
 }
@@ -125,13 +125,13 @@ func (item *writtenItem) add(slot int, name string) *writtenColumn {
 // aliasColumns applies column aliases in order, skipping columns that were added after the view was created.
 func (item *writtenItem) aliasColumns(names []string) {
 	for _, c := range item.columns {
-		if c.then == "" || len(names) == 0 {
+		if c.originalName == "" || len(names) == 0 {
 			continue
 		}
-		c.then = names[0]
+		c.originalName = names[0]
 		names = names[1:]
 		if c.name != "" {
-			c.name = c.then
+			c.name = c.originalName
 		}
 	}
 }
@@ -192,11 +192,11 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 			name = now[0].name
 			now = now[1:]
 		}
-		item.add(then.slot, name).then = then.name
+		item.add(then.slot, name).originalName = then.name
 	}
 
 	for _, c := range now {
-		item.add(c.slot, c.name).then = ""
+		item.add(c.slot, c.name).originalName = ""
 	}
 
 	for _, c := range r.system {
@@ -207,7 +207,7 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 	src := item.src.(*functionSource)
 	item.alias = n.Alias
-	item.then = src.alias
+	item.originalName = src.alias
 	item.name = src.alias
 	written, _ := unnested(n)
 	for i, f := range src.funcs {
@@ -232,7 +232,7 @@ func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 
 // known returns the column that has the given name in the original query, or nil.
 func (item *writtenItem) known(name string) *writtenColumn {
-	i := slices.IndexFunc(item.columns, func(c *writtenColumn) bool { return c.then == name })
+	i := slices.IndexFunc(item.columns, func(c *writtenColumn) bool { return c.originalName == name })
 	if i >= 0 && name != "" {
 		return item.columns[i]
 	}
@@ -246,8 +246,8 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	using := n.Using
 	for _, c := range item.left.columns {
 		w.step()
-		if n.Natural && item.right.known(c.then) != nil {
-			using = append(using, c.then)
+		if n.Natural && item.right.known(c.originalName) != nil {
+			using = append(using, c.originalName)
 		}
 	}
 
@@ -268,7 +268,7 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	if using != nil {
 		others := slices.DeleteFunc(slices.Clone(columns), func(c *writtenColumn) bool {
 			w.step()
-			return slices.Contains(using, c.then)
+			return slices.Contains(using, c.originalName)
 		})
 		columns = slices.Concat(item.using, others)
 	}
@@ -280,7 +280,7 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 
 	for _, c := range columns {
 		outer := item.add(c.slot, c.name)
-		outer.then = c.then
+		outer.originalName = c.originalName
 		outer.below = c
 	}
 }

@@ -5,7 +5,7 @@ import "strings"
 // simple reports whether e needs no parentheses inside parent in the pretty form (isSimpleNode).
 func (d *deparser) simple(e, parent expr) bool {
 	if d.view != nil {
-		e = d.view.meant(e)
+		e = d.view.underlyingExpr(e)
 	}
 
 	switch n := e.(type) {

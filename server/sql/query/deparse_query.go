@@ -292,7 +292,7 @@ func (w *viewWriter) trail(t *trail) {
 // withoutTrail returns a WHERE without the condition that SEARCH and CYCLE add.
 func withoutTrail(where expr) expr {
 	all := conjuncts(where)
-	if i := slices.IndexFunc(all, func(e expr) bool { _, ok := e.(*goesOnExpr); return ok }); i >= 0 {
+	if i := slices.IndexFunc(all, func(e expr) bool { _, ok := e.(*notCycleExpr); return ok }); i >= 0 {
 		return conjunction(all[:i])
 	}
 	return where
@@ -438,7 +438,7 @@ func (w *viewWriter) targets(q *query, h heading) {
 	w.putIf(len(q.cols) > 0, " ")
 
 	w.lines(len(q.cols), func(i int) {
-		e := w.meant(q.targets[i])
+		e := w.underlyingExpr(q.targets[i])
 		name := q.cols[i].Name
 		implied := ""
 		if w.here().groupsBy(q.targets[i]) {
@@ -448,7 +448,7 @@ func (w *viewWriter) targets(q *query, h heading) {
 			name = h.names[i]
 		}
 		if arg, implicit := castOf(e); h.side && implicit {
-			e = w.meant(arg)
+			e = w.underlyingExpr(arg)
 		}
 
 		if c, ok := e.(*columnExpr); ok {
@@ -465,7 +465,7 @@ func (w *viewWriter) targets(q *query, h heading) {
 // key writes a sort or grouping key so that it cannot be mistaken for a column number or for ROLLUP.
 func (w *viewWriter) key(e expr) {
 	enclose := w.pretty
-	switch n := w.meant(e).(type) {
+	switch n := w.underlyingExpr(e).(type) {
 	case *constExpr:
 		w.constant(n, false)
 		w.put("::", pgtypes.FormatTypmod(n.t, n.mod))
@@ -521,7 +521,7 @@ func (w *viewWriter) locking(l *writtenLevel) {
 	for _, lock := range l.stmt.Locking {
 		for _, r := range l.relations {
 			_, subquery := r.syntax.(*parser.RangeSubselect)
-			named := slices.ContainsFunc(lock.Of, func(of parser.RangeVar) bool { return of.Name == r.then })
+			named := slices.ContainsFunc(lock.Of, func(of parser.RangeVar) bool { return of.Name == r.originalName })
 			if named || (lock.Of == nil && (subquery || r.relation != 0)) {
 				w.clause(" FOR " + lock.Strength + " OF " + parser.QuoteIdent(r.name))
 				w.putIf(lock.NoWait, " NOWAIT")

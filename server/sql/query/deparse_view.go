@@ -23,7 +23,7 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 		}
 	}
 
-	if meant := w.meant(e); meant != e {
+	if meant := w.underlyingExpr(e); meant != e {
 		w.expr(meant, implicit)
 		return true
 	}
@@ -85,17 +85,17 @@ func (w *viewWriter) step() {
 	}
 }
 
-// meant returns the original expression for a node that only refers to a stored result, such as a grouping value. It
-// also rewrites IS NOT DISTINCT FROM with NOT. Other nodes are returned unchanged.
-func (w *viewWriter) meant(e expr) expr {
+// underlyingExpr returns the original expression for a node that only refers to a stored result, such as a grouping
+// value. It also rewrites IS NOT DISTINCT FROM with NOT. Other nodes are returned unchanged.
+func (w *viewWriter) underlyingExpr(e expr) expr {
 	switch n := e.(type) {
 	case *groupExpr:
-		return w.meant(n.orig)
+		return w.underlyingExpr(n.orig)
 	case *srfExpr:
 		return n.call
 	case *letExpr:
 		w.cells[n.cell.slot] = n.arg
-		return w.meant(n.body)
+		return w.underlyingExpr(n.body)
 	case *distinctExpr:
 		if n.not {
 			return &notExpr{info: n.info, arg: &distinctExpr{info: n.info, eq: n.eq}}
@@ -161,7 +161,7 @@ func operands(calls []*callExpr, side int) (list []expr) {
 func (w *viewWriter) field(n *fieldExpr) {
 	w.list("(", []expr{n.arg}, ").")
 	// Current names, not those of the view.
-	f := (&scope{a: &analyzer{s: w.v.Session}}).rowFields(w.meant(n.arg))[n.index]
+	f := (&scope{a: &analyzer{s: w.v.Session}}).rowFields(w.underlyingExpr(n.arg))[n.index]
 	if f.origin != nil {
 		f.name = w.fields[f.origin]
 		w.early = w.early || f.name == ""
@@ -173,9 +173,9 @@ func (w *viewWriter) field(n *fieldExpr) {
 // wholeOf returns the relation's name if e is a whole-row reference, and otherwise "".
 func (w *viewWriter) wholeOf(e expr) string {
 	if row, ok := e.(*rowExpr); ok && row.names != nil && w.levels != nil {
-		if c, ok := w.meant(row.args[0]).(*columnExpr); ok {
+		if c, ok := w.underlyingExpr(row.args[0]).(*columnExpr); ok {
 			// The row of USING (…) AS x has only some columns of a relation.
-			if of := w.column(c).of; c.rel == nil || !c.rel.join || of.then == c.rel.name {
+			if of := w.column(c).of; c.rel == nil || !c.rel.join || of.originalName == c.rel.name {
 				return of.name
 			}
 		}
@@ -187,14 +187,14 @@ func (w *viewWriter) wholeOf(e expr) string {
 // single writes an element of a list. It adds a cast to t.*, which would otherwise expand to several columns.
 func (w *viewWriter) single(e expr, implicit bool) {
 	w.expr(e, implicit)
-	w.putIf(w.wholeOf(w.meant(e)) != "", "::", pgtypes.Format(e.typ()))
+	w.putIf(w.wholeOf(w.underlyingExpr(e)) != "", "::", pgtypes.Format(e.typ()))
 }
 
 func (w *viewWriter) row(n *rowExpr) {
 	name := w.wholeOf(n)
 	for i := range n.names {
 		w.fields[&n.names[i]] = "f" + itoa(i+1)
-		if c, ok := w.meant(n.args[i]).(*columnExpr); ok && name != "" {
+		if c, ok := w.underlyingExpr(n.args[i]).(*columnExpr); ok && name != "" {
 			w.fields[&n.names[i]] = w.column(c).name
 		}
 	}
@@ -211,7 +211,7 @@ func (w *viewWriter) row(n *rowExpr) {
 }
 
 func (w *viewWriter) subscript(n *subscriptExpr) {
-	switch w.meant(n.arg).(type) {
+	switch w.underlyingExpr(n.arg).(type) {
 	case *columnExpr, *fieldExpr:
 		w.expr(n.arg, true)
 	default:

@@ -71,7 +71,7 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 
 	slices.SortFunc(g.checks, func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
 	g.cells = a.cells
-	g.exprBytes = a.grown
+	g.exprBytes = a.chargedBytes
 	for _, k := range slices.Concat(g.indexes, g.limited) {
 		k.cells = a.cells
 	}

@@ -153,7 +153,7 @@ func (e *storeExpr) eval(f *frame) (value, error) {
 		from = part.Array().Elems
 	}
 
-	return f.made(storeSlice(f, in, lower, upper, from))
+	return f.charge(storeSlice(f, in, lower, upper, from))
 }
 
 var (

@@ -80,7 +80,7 @@ func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 	}
 
 	if result := v.Size(); result >= budget.Long && !isAny(v, args) {
-		return f.made(v, err)
+		return f.charge(v, err)
 	} else if size+result > 0 && err == nil {
 		err = f.Meter().Check(meter.Step + size + result)
 	}
@@ -333,7 +333,7 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 		r.Fields[i] = v
 	}
 
-	return f.made(pgtypes.NewRecord(r), nil)
+	return f.charge(pgtypes.NewRecord(r), nil)
 }
 
 func (e *rowCompareExpr) eval(f *frame) (value, error) {

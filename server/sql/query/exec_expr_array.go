@@ -41,7 +41,7 @@ func (e *arrayCastExpr) eval(f *frame) (value, error) {
 	}
 
 	share.Free()
-	return f.made(pgtypes.NewArray(out), nil)
+	return f.charge(pgtypes.NewArray(out), nil)
 }
 
 // quantify computes ANY or ALL over n comparisons. It stops at the first comparison that determines the result. If
@@ -148,7 +148,7 @@ func (e *arrayExpr) eval(f *frame) (value, error) {
 	}
 
 	if !e.nested {
-		return f.made(pgtypes.List(e.elem, elems), nil)
+		return f.charge(pgtypes.List(e.elem, elems), nil)
 	}
 
 	return f.stacked(function.StackArrays, e.elem, elems)
@@ -176,7 +176,7 @@ func (e *subscriptExpr) eval(f *frame) (value, error) {
 		return value{}, err
 	}
 
-	return f.made(slice(v.Array(), lower, upper), nil)
+	return f.charge(slice(v.Array(), lower, upper), nil)
 }
 
 // bounds evaluates subscripts, and returns nil for each omitted one. null is true if any subscript is NULL.

@@ -56,7 +56,7 @@ func isRunConstant(e expr) bool {
 	case *constExpr, *paramExpr:
 		return true
 	case *sublinkExpr:
-		return n.q.reaches == 0 && !n.q.volatile && n.compare == nil
+		return n.q.outerLevels == 0 && !n.q.volatile && n.compare == nil
 	case *arrayCastExpr:
 		return isRunConstant(n.arg) && !isVolatile(n.elem)
 	case *callExpr:

@@ -17,8 +17,8 @@ type execution struct {
 	stack []pgtypes.Value
 	// cells are the values that cellExpr nodes read.
 	cells []pgtypes.Value
-	// kept caches the results of uncorrelated subqueries.
-	kept map[int]*keptResult
+	// subqueryResults caches the results of uncorrelated subqueries.
+	subqueryResults map[int]*keptResult
 	// hashed holds the hash tables for relations that subqueries search repeatedly.
 	hashed map[*hashedSource]*hashedRows
 	// sets are the long arrays that ANY and ALL search.
@@ -42,14 +42,14 @@ type execution struct {
 // window functions for that row. It is unrelated to a window frame (see windowSpec).
 type frame struct {
 	*execution
-	outer   *frame
-	row     []pgtypes.Value
-	aggs    []pgtypes.Value
-	groups  []pgtypes.Value
-	windows []pgtypes.Value
-	stored  map[*reuse]*cteState      // The rows of WITH items and of functions in FROM.
-	working map[int][][]pgtypes.Value // The previous round's rows of each recursive WITH item.
-	kept    map[int]*keptResult
+	outer           *frame
+	row             []pgtypes.Value
+	aggs            []pgtypes.Value
+	groups          []pgtypes.Value
+	windows         []pgtypes.Value
+	stored          map[*reuse]*cteState      // The rows of WITH items and of functions in FROM.
+	working         map[int][][]pgtypes.Value // The previous round's rows of each recursive WITH item.
+	subqueryResults map[int]*keptResult
 }
 
 // release frees the memory that the level's WITH items and subqueries have retained.
@@ -57,7 +57,7 @@ func (f *frame) release() {
 	for _, c := range f.stored {
 		c.share.Free()
 	}
-	for _, k := range f.kept {
+	for _, k := range f.subqueryResults {
 		k.share.Free()
 	}
 }

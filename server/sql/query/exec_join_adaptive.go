@@ -243,7 +243,7 @@ func (c *constancy) source(src source, depth int) {
 		_, sequence := n.rel.(*sequenceRelation)
 		c.constant = c.constant && !sequence && n.number == 0
 	case *cteSource:
-		c.constant = c.constant && !n.work && n.cte.change == nil && n.cte.q.reaches == 0 && !n.cte.q.volatile
+		c.constant = c.constant && !n.work && n.cte.change == nil && n.cte.q.outerLevels == 0 && !n.cte.q.volatile
 	case *functionSource: // Its walk method writes to the plan, which other executions share.
 		for i := range n.funcs {
 			c.expr(n.funcs[i].e, depth)

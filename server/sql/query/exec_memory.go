@@ -22,8 +22,8 @@ func (r *execution) Meter() *meter.Meter { return r.timeSlice.Meter() }
 // Made implements function.Session.
 func (r *execution) Made(v value) error { return r.memory.Made(v) }
 
-// made charges the memory of a computed value to the statement.
-func (r *execution) made(v value, err error) (value, error) {
+// charge charges the memory of a computed value to the statement.
+func (r *execution) charge(v value, err error) (value, error) {
 	if err == nil && v.Size() >= budget.Long {
 		if err = r.memory.Made(v); err == nil {
 			err = r.checkExpanded(v)
@@ -71,7 +71,7 @@ func (r *execution) stacked(
 	if err := r.memory.Room(int64(function.StackedSize(parts))); err != nil {
 		return value{}, err
 	}
-	return r.made(stack(elem, parts))
+	return r.charge(stack(elem, parts))
 }
 
 // unmeteredGrowth is the memory that a function without a Meter is assumed to need, as a multiple of its arguments.
@@ -180,7 +180,7 @@ func (f *frame) converted(to, from pgtypes.OID, v value) (value, error) {
 		}
 	}
 
-	return f.made(v, err)
+	return f.charge(v, err)
 }
 
 func (f *frame) convert(to, from pgtypes.OID, v value) (_ value, err error) {

@@ -59,10 +59,10 @@ type query struct {
 	slots     int
 	recursive *cte // the WITH RECURSIVE item whose query this is, if it refers to itself
 
-	// reaches is the number of query levels outward that the query refers to, or 0 if it is uncorrelated.
-	reaches  int
-	near     bool // The query reads a row of the immediately enclosing level.
-	volatile bool
+	// outerLevels is the number of query levels outward that the query refers to, or 0 if it is uncorrelated.
+	outerLevels    int
+	readsParentRow bool // The query reads a row of the immediately enclosing level.
+	volatile       bool
 }
 
 // sortKey is one ORDER BY item: a target's index (or an expression, in aggregates).

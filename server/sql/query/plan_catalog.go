@@ -195,7 +195,7 @@ func lookUpSubqueryResult(planned source) source {
 // listsOIDs reports whether a sublink compares OIDs for equality with the result of an uncorrelated subquery.
 func (e *sublinkExpr) listsOIDs() bool {
 	eq, ok := e.compare.(*callExpr)
-	if !ok || e.kind != parser.SubLinkAny || e.q.reaches > 0 || equalityType(eq) != pgtypes.Oid {
+	if !ok || e.kind != parser.SubLinkAny || e.q.outerLevels > 0 || equalityType(eq) != pgtypes.Oid {
 		return false
 	}
 	t := e.q.cols[0].Type

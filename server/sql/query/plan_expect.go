@@ -271,7 +271,7 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 
 // repeatableRows reports whether the FROM and WHERE of q can be evaluated again, on their own and without side effects.
 func repeatableRows(q *query) bool {
-	return q.reaches == 0 && q.marks == nil && q.ctes == nil && q.op == parser.SetOpNone &&
+	return q.outerLevels == 0 && q.marks == nil && q.ctes == nil && q.op == parser.SetOpNone &&
 		!slices.ContainsFunc(q.gate, func(e expr) bool { return !repeatableExpr(e) }) &&
 		(q.where == nil || repeatableExpr(q.where)) && (q.from == nil || repeatableSource(q.from))
 }

@@ -153,7 +153,7 @@ func (a *analyzer) defaultOf(rel *heapRelation, column int) (expr, error) {
 			return nil, err
 		}
 
-		x := &cachedDefault{bytes: nodeSize + own.grown}
+		x := &cachedDefault{bytes: nodeSize + own.chargedBytes}
 		if own.recordedNothing() {
 			x.e = e
 		}
@@ -176,7 +176,7 @@ func (a *analyzer) recordedNothing() bool {
 	rest := *a
 	rest.s = nil
 	rest.memory = budget.Account{}
-	rest.grown = 0
+	rest.chargedBytes = 0
 	return reflect.ValueOf(rest).IsZero()
 }
 

@@ -18,7 +18,7 @@ func visitChildren(e expr, visit func(*expr)) {
 		visitAll(e.args, visit)
 	case *arrayExpr:
 		visitAll(e.args, visit)
-	case *goesOnExpr:
+	case *notCycleExpr:
 		visitAll(e.marks, visit)
 	case *srfExpr:
 		visitAll(e.call.args, visit)
