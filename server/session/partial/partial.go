@@ -52,9 +52,11 @@ type Session interface {
 type Notes struct{ n *notes }
 
 type notes struct {
-	pending  map[engine.OID]string // The tables that lack rows, with the reasons.
-	keys     map[engine.OID]bool   // The sequences that may lack keys; true if Session.KeysAhead is.
-	rejected []engine.OID          // The arguments of LabelRejected.
+	pending map[engine.OID]string // The tables that lack rows, with the reasons.
+	// keys has an entry for each sequence that may lack keys. The value is true if the dump has had a row that would
+	// create or advance one of the sequence's keys (see Session.KeysAhead).
+	keys     map[engine.OID]bool
+	rejected []engine.OID // The arguments of LabelRejected.
 	// Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
 	loaded []engine.OID
 	since  int // The savepoint that was last created or rolled back to.

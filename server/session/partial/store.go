@@ -25,9 +25,12 @@ type Backend interface {
 	Counters(ctx context.Context, id engine.SequenceID) (*counters.Set, error)
 }
 
-// Store commits what n has recorded, in the name of the session owner, and empties n. It marks the tables that lack
-// rows, suspends the keys that may be incomplete, and removes engine.SecretSuppliedMarker where a dump's label was
-// rejected. It must be called after both commit and rollback, because rejected rows are missing in either case.
+// Store commits the changes that n has recorded, and empties n. It marks the tables that lack rows, suspends the keys
+// that may be incomplete, and removes engine.SecretSuppliedMarker where a dump's label was rejected. owner is the
+// process ID of the calling session, so that the commit does not wait for that session's own locks.
+//
+// A session must call Store after each transaction, whether it has committed or rolled back, because rejected rows are
+// missing in either case.
 //
 // If keys had to be suspended, Store returns a warning for the client, which says whether the commit succeeded.
 // Otherwise it returns nil, even if the commit has failed.
@@ -91,19 +94,19 @@ func markTables(tx *engine.Tx, pending map[engine.OID]string) {
 	}
 }
 
-// suspendKeys makes tx suspend the keys of the sequences in ahead (see notes.keys). It spares a sequence whose keys are
-// in use, if no row of the dump would have created or advanced one of them. It returns false if there is nothing to
+// suspendKeys makes tx suspend the keys of the sequences in keysAhead (see notes.keys). It spares a sequence whose keys
+// are in use, if no row of the dump would have created or advanced one of them. It returns false if there is nothing to
 // suspend.
 //
 // A sequence may already be suspended by a running COPY, so the transaction also touches the keys (see
 // keyload.Batches).
-func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine.OID]bool) (suspends bool) {
+func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, keysAhead map[engine.OID]bool) (suspends bool) {
 	db := tx.Database()
 
 	// A node that is not current may see a suspension that has ended.
-	current := len(ahead) > 0 && b.CatchUpKeys(ctx) == nil
+	current := len(keysAhead) > 0 && b.CatchUpKeys(ctx) == nil
 
-	for _, oid := range slices.Sorted(maps.Keys(ahead)) {
+	for _, oid := range slices.Sorted(maps.Keys(keysAhead)) {
 		seq, ok := db.SequenceByOID(oid)
 		if !ok {
 			continue
@@ -115,7 +118,7 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine
 			if db.Suspension(seq) == "" {
 				_ = tx.SetSuspension(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
 			}
-		case err == nil && inUse(set) && !ahead[oid]:
+		case err == nil && inUse(set) && !keysAhead[oid]:
 			continue
 		case err != nil || !current || !set.Suspended():
 			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
