@@ -236,7 +236,7 @@ func (k *tagLocks) where(match func(*tagGrant) bool) (list []ownedTag) {
 	return list
 }
 
-// lose marks advisory locks as lost and notifies their sessions. A lost lock stays in k.held until its session
+// lose marks advisory locks as lost and notifies their sessions. A lost lock stays in k.granted until its session
 // unlocks it. The session's next commit therefore finds the lost lock and fails.
 func (k *tagLocks) lose(list []ownedTag) {
 	for _, tag := range list {

@@ -36,7 +36,7 @@ type account struct {
 	// provisional is true if the fast path may release some of the footprint, by ending the transaction or by
 	// dropping the unnamed statement.
 	provisional bool
-	// liveSequences is the length of state.sequences after the last call of forgetDroppedSequences.
+	// liveSequences is the length of state.sequences after the last call of values.State.ForgetDropped.
 	liveSequences int
 
 	settings        int64  // Size of the settings in bytes.

@@ -7,7 +7,8 @@
 //	charge  Deduct its values from the role's quota.
 //	start   Request the values. Only this step differs between plain, range and keyed calls.
 //	wait    Receive the answer.
-//	record  Write the audit record, and update the session cache, currval, lastval and the statistics.
+//	accept  Check the answer, write the audit record, and store the values in the session cache.
+//	record  Set the result, and update currval, lastval and the statistics.
 //
 // A session keeps a State, which holds currval and the session cache of each sequence. To make a call, it combines
 // the State with its current surroundings in a Caller.
@@ -48,7 +49,7 @@ type View struct {
 	Tx      *engine.Tx      // The uncommitted changes, or nil.
 	// Unconfirmed is the catalog that the transaction has read while the leader was unreachable, or nil.
 	Unconfirmed *engine.Catalog
-	// Planned is the catalog that the running statement has passed to Transaction.NoteRecreated, or nil.
+	// Planned is the catalog that the running statement has passed to Statement.NoteRecreated, or nil.
 	Planned *engine.Catalog
 
 	Rate        int64 // The role's quota in values per second; 0 means no limit.
