@@ -30,7 +30,7 @@ func (d *Database) WhyRowsMissing(table OID) string {
 }
 
 // HasChildrenMarker returns the marker of a table that had partitions or child tables in a dump. The children name
-// the table in their ParentsMarker.
+// the table in their own markers (see parentsMarker).
 func HasChildrenMarker(table OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: table, Column: columnHasChildren, Text: "has children"}
 }

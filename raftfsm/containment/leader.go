@@ -233,8 +233,8 @@ func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, voter raft.Se
 }
 
 // ask compares this leader with a member, at the last entry that the leader has applied, and records the outcome (see
-// compared). If confirmed is true, the request can also mark the member as differing, or clear that mark. An error
-// means that a fingerprint is missing, and never that the two differ.
+// recordComparison). If confirmed is true, the request can also mark the member as differing, or clear that mark. An
+// error means that a fingerprint is missing, and never that the two differ.
 func (g *Guard) ask(
 	ctx context.Context, timeout time.Duration, barrier EntryID, member raft.Server, confirmed bool,
 ) (opinion, error) {

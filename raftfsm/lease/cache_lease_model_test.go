@@ -60,7 +60,7 @@ type grantState struct {
 	noted                    [2][grantHolders]struct{ until, applied int8 } // Each leader's table of cache leases.
 	asks                     [grantsAtATime]grantAsk
 	sessions                 [grantHolders]grantSession
-	// By is the leader's number + 1, or 0 if there is no setval.
+	// setval.by is the leader's number + 1, or 0 if there is no setval.
 	setval                 struct{ by, phase, index int8 }
 	waits                  [grantHolders]int8
 	waitUnknown            int8

@@ -2,7 +2,7 @@
 // and by which session.
 //
 // The leader collects the statistics, because it allocates the values. Every second it polls the sequences that
-// were used since the last poll (allocator.Uses), so an idle sequence costs nothing. The other nodes copy the
+// were used since the last poll (allocator.Allocator.Uses), so an idle sequence costs nothing. The other nodes copy the
 // changes (see raftfsm/forward), and a new leader continues from its copy. Each node saves its statistics to a
 // file, so that they survive a restart. The statistics are not part of the replicated state.
 //

@@ -27,7 +27,8 @@ const (
 // does not depend on the number of objects.
 //
 // Rows are not included, because --table-memory limits them. The state of sequences is not included either, because
-// a pool that calls nextval on many sequences must keep working while the server has memory (see mostSequences).
+// a pool that calls nextval on many sequences must keep working while the server has memory (see
+// registry.Registry.ShedSuspect).
 func (s *Session) footprint() budget.Footprint {
 	a := s.account()
 	f := a.objects

@@ -33,8 +33,8 @@ type Type struct {
 	Extension  string // Name of the extension that provides the type; "" for a type that initdb creates.
 }
 
-// typesTSV holds the rows of pg_type in PostgreSQL 15 after initdb. TestRecordedTypes compares them with a server, and
-// records them again with -rewrite.
+// typesTSV holds the rows of pg_type in PostgreSQL 15 after initdb. TestTypesTable checks that they are consistent.
+// With -rewrite, it records them again from a server.
 //
 //go:embed types.tsv
 var typesTSV string

@@ -106,7 +106,7 @@ func (b *background) busy() bool {
 	return len(b.jobs) > 0 || b.pollAgain
 }
 
-// blockers caches the result of target.readBlockers during one task.
+// blockers caches the result of database.readBlockers for each target during one task.
 type blockers map[*target]map[uint32][]pgclient.Blocker
 
 // oldest finds the oldest transaction that holds a lock on one of the job's sequences. It returns the age of that

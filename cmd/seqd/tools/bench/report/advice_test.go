@@ -56,7 +56,6 @@ func keep(f func(result.Sample) bool) func(*result.Run) {
 	}
 }
 
-// TestTargetsAreDescribed checks that a report for people says what runs at an address, and that files keep the name.
 // TestSizesHaveNoSeparator covers the tables, the text and the plots, which the page contains.
 func TestSizesHaveNoSeparator(t *testing.T) {
 	r := decidedRun()
@@ -72,6 +71,7 @@ func TestSizesHaveNoSeparator(t *testing.T) {
 	}
 }
 
+// TestTargetsAreDescribed checks that a report for people says what runs at an address, and that files keep the name.
 func TestTargetsAreDescribed(t *testing.T) {
 	r := decidedRun()
 	r.Targets[0] = result.Target{
