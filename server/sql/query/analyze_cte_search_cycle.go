@@ -95,12 +95,12 @@ func (t *trail) attach(c *cte) error {
 		}
 	}
 
-	goesOn := &notCycleExpr{info: typed(pgtypes.Bool, 0)}
+	notCycle := &notCycleExpr{info: typed(pgtypes.Bool, 0)}
 	if t.cycle != nil {
-		goesOn.marks = []expr{q.right.targets[len(q.right.targets)-2], t.marks[0]}
+		notCycle.marks = []expr{q.right.targets[len(q.right.targets)-2], t.marks[0]}
 	}
 
-	q.right.where = conjunction(append(conjuncts(q.right.where), goesOn))
+	q.right.where = conjunction(append(conjuncts(q.right.where), notCycle))
 	return nil
 }
 

@@ -186,13 +186,13 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 	_, item.name, _ = namespace.RelationByOID(w.s, x.OID)
 
 	now := r.current
-	for _, then := range r.columns {
+	for _, original := range r.columns {
 		name := ""
-		if len(now) > 0 && now[0].slot == then.slot {
+		if len(now) > 0 && now[0].slot == original.slot {
 			name = now[0].name
 			now = now[1:]
 		}
-		item.add(then.slot, name).originalName = then.name
+		item.add(original.slot, name).originalName = original.name
 	}
 
 	for _, c := range now {

@@ -23,8 +23,8 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 		}
 	}
 
-	if meant := w.underlyingExpr(e); meant != e {
-		w.expr(meant, implicit)
+	if underlying := w.underlyingExpr(e); underlying != e {
+		w.expr(underlying, implicit)
 		return true
 	}
 
