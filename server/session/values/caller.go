@@ -13,9 +13,10 @@
 // A session keeps a State, which holds currval and the session cache of each sequence. To make a call, it combines
 // the State with its current surroundings in a Caller.
 //
-// A sequence's position is either shared or private. A shared position belongs to the Backend. A position is private
-// if the sequence is temporary, or if the open transaction has created or rewritten it. Allocating from a private
-// position writes nothing to the Raft log, and is undone if that transaction rolls back.
+// A sequence's position is either shared or private. A shared position belongs to the Backend. A position is private if
+// the sequence is temporary, or if the open transaction has created or rewritten it. Allocating from a private position
+// writes nothing to the Raft log. Rolling back the statement that created or rewrote the sequence discards that
+// position.
 package values
 
 import (
