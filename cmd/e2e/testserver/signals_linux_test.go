@@ -101,6 +101,29 @@ func (r *reporter) children(word string) (pids []int) {
 	return pids
 }
 
+// awaitWitness waits until a witness has replaced the previous one, and returns its pid.
+func (r *reporter) awaitWitness(previous int) int {
+	r.t.Helper()
+
+	// A shell that has not yet become the witness may handle the signal in its own way.
+	var witnesses []int
+	sqltest.Eventually(r.t, "a new witness has started", func() bool {
+		witnesses = r.children("cat\x00")
+		return len(witnesses) == 1 && witnesses[0] != previous && len(r.children("ulimit")) == 0
+	})
+
+	return witnesses[0]
+}
+
+// pause stops seqd run, but not its command.
+func (r *reporter) pause() {
+	r.t.Helper()
+	must.OK(r.t, r.Process.Signal(syscall.SIGSTOP))
+
+	var info unix.Siginfo
+	must.OK(r.t, unix.Waitid(unix.P_PID, r.Process.Pid, &info, unix.WSTOPPED, nil))
+}
+
 // finish ends the command, and checks that it has received no further signal.
 func (r *reporter) finish() {
 	r.t.Helper()
@@ -127,13 +150,8 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 			r := startReporter(t)
 			previous := 0
 			for range 2 {
-				// A shell that has not yet become the witness may handle the signal in its own way.
-				sqltest.Eventually(t, "a new witness has started", func() bool {
-					witnesses := r.children("cat\x00")
-					return len(witnesses) == 1 && witnesses[0] != previous && len(r.children("ulimit")) == 0
-				})
+				previous = r.awaitWitness(previous)
 
-				previous = r.children("cat\x00")[0]
 				var err error
 				switch c.sender {
 				case "process":
@@ -148,9 +166,34 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 				r.expect(c.signal.String() + " <nil>")
 			}
 
+			// The earlier signals must not hide one that only seqd run receives.
+			r.awaitWitness(previous)
+			must.OK(t, r.Process.Signal(c.signal))
+			r.expect(c.signal.String() + " <nil>")
+
 			r.finish()
 		})
 	}
+}
+
+// TestOvertakenSignalIsNotRepeated makes seqd run handle a signal to the group after a later one to the process. The
+// kernel delivers pending signals by their numbers, so SIGHUP overtakes SIGTERM while the process is stopped.
+func TestOvertakenSignalIsNotRepeated(t *testing.T) {
+	t.Parallel()
+
+	r := startReporter(t)
+	first := r.awaitWitness(0)
+	r.pause()
+
+	must.OK(t, syscall.Kill(-r.Process.Pid, syscall.SIGTERM))
+	r.expect("terminated <nil>")
+
+	must.OK(t, r.Process.Signal(syscall.SIGHUP))
+	must.OK(t, r.Process.Signal(syscall.SIGCONT))
+	r.expect("hangup <nil>")
+
+	r.awaitWitness(first)
+	r.finish()
 }
 
 func TestNothingOutlivesAKill(t *testing.T) {

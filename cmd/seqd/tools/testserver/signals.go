@@ -39,6 +39,9 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 	current := startWitness()
 	defer func() { current.stop() }()
 
+	// Signals can overtake each other, so the one that has killed a witness may be caught after another one.
+	sentToGroup := map[os.Signal]bool{}
+
 	for {
 		select {
 		case <-exited:
@@ -47,9 +50,12 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 			r.received = true
 			old := current
 			current = startWitness()
-			if group, _ := syscall.Getpgid(command.Pid); old.stop() != sig || group != syscall.Getpgrp() {
+			sentToGroup[old.stop()] = true
+
+			if group, _ := syscall.Getpgid(command.Pid); !sentToGroup[sig] || group != syscall.Getpgrp() {
 				_ = command.Signal(sig) // The command may just have exited.
 			}
+			delete(sentToGroup, sig)
 		}
 	}
 }
