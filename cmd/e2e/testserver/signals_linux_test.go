@@ -177,7 +177,7 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 }
 
 // TestOvertakenSignalIsNotRepeated makes seqd run handle a signal to the group after a later one to the process. The
-// kernel delivers pending signals by their numbers, so SIGHUP overtakes SIGTERM while the process is stopped.
+// kernel delivers pending signals by their numbers, so SIGHUP usually overtakes SIGTERM if the process was stopped.
 func TestOvertakenSignalIsNotRepeated(t *testing.T) {
 	t.Parallel()
 

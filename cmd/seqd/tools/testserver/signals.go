@@ -20,7 +20,8 @@ var relayed = slices.DeleteFunc([]os.Signal{
 // includes the command. A second copy would make a test runner skip its cleanup.
 //
 // Go does not reveal a signal's sender. The relay therefore keeps a witness, an idle process in the same group that
-// dies from any of these signals. If the witness has survived, the signal was sent to this process alone.
+// dies from any of these signals. If the witness has survived, the signal was sent to this process alone. A witness
+// shows only one signal, so another that reaches the group before the next witness has started is repeated.
 type relay struct {
 	caught      chan os.Signal
 	received    bool // This process has caught a signal.
