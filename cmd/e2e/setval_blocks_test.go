@@ -3,7 +3,6 @@ package e2e
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -22,14 +21,11 @@ var blockCalls = []struct {
 	sql      string
 	from, to int64
 }{
-	{"SELECT nextval('%[1]s')", 0, 0},
-	{"SELECT setval('%[1]s', nextval('%[1]s') + 99)", -99, 0},
-	{"SELECT setval('%[1]s', nextval('%[1]s') + 10, false)", -10, -1},
-	{"SELECT take('%[1]s', 20)", -19, 0},
+	{"SELECT nextval('s')", 0, 0},
+	{"SELECT setval('s', nextval('s') + 99)", -99, 0},
+	{"SELECT setval('s', nextval('s') + 10, false)", -10, -1},
+	{"SELECT take('s', 20)", -19, 0},
 }
-
-// blockSequences holds the names of a sequence with strict ordering, and of one with node caches.
-var blockSequences = []string{"ordered", "pernode"}
 
 // takenBlock is a block of IDs that a client has received.
 type takenBlock struct {
@@ -41,7 +37,7 @@ type takenBlock struct {
 type setvalClient struct {
 	dsn    string
 	rounds atomic.Int64 // Number of times that all calls have succeeded.
-	blocks map[string][]takenBlock
+	blocks []takenBlock
 }
 
 func (b *setvalClient) run(ctx context.Context, t *testing.T) {
@@ -60,15 +56,12 @@ func (b *setvalClient) run(ctx context.Context, t *testing.T) {
 }
 
 func (b *setvalClient) round(conn *sqltest.Conn) error {
-	for _, name := range blockSequences {
-		for _, call := range blockCalls {
-			sql := fmt.Sprintf(call.sql, name)
-			values, err := sqltest.TryColumn[int64](conn, sql)
-			if err != nil {
-				return err
-			}
-			b.blocks[name] = append(b.blocks[name], takenBlock{values[0] + call.from, values[0] + call.to, sql})
+	for _, call := range blockCalls {
+		values, err := sqltest.TryColumn[int64](conn, call.sql)
+		if err != nil {
+			return err
 		}
+		b.blocks = append(b.blocks, takenBlock{values[0] + call.from, values[0] + call.to, call.sql})
 	}
 
 	return nil
@@ -81,7 +74,7 @@ func TestBlocksBySetval(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVoters(t)
-	sqltest.Run(t, c.DSN(0), `CREATE SEQUENCE ordered; CREATE SEQUENCE pernode WITH (order = node);
+	sqltest.Run(t, c.DSN(0), `CREATE SEQUENCE s;
 		CREATE FUNCTION take(s regclass, n int) RETURNS bigint LANGUAGE plpgsql
 		AS 'BEGIN RETURN setval(s, nextval(s) + n - 1); END'`)
 
@@ -95,7 +88,7 @@ func TestBlocksBySetval(t *testing.T) {
 
 	var clients []*setvalClient
 	for i := range 2 * clusterNodes {
-		client := &setvalClient{dsn: c.DSN(i % clusterNodes), blocks: map[string][]takenBlock{}}
+		client := &setvalClient{dsn: c.DSN(i % clusterNodes)}
 		clients = append(clients, client)
 		running.Go(func() { client.run(ctx, t) })
 	}
@@ -120,34 +113,47 @@ func TestBlocksBySetval(t *testing.T) {
 	work()
 	stop()
 
-	for _, name := range blockSequences {
-		var blocks []takenBlock
-		for _, client := range clients {
-			blocks = append(blocks, client.blocks[name]...)
-		}
+	var blocks []takenBlock
+	for _, client := range clients {
+		blocks = append(blocks, client.blocks...)
+	}
 
-		slices.SortFunc(blocks, func(a, b takenBlock) int { return cmp.Compare(a.first, b.first) })
-		for i := 1; i < len(blocks); i++ {
-			if blocks[i].first <= blocks[i-1].last {
-				t.Fatalf("%+v overlaps %+v", blocks[i], blocks[i-1])
-			}
+	slices.SortFunc(blocks, func(a, b takenBlock) int { return cmp.Compare(a.first, b.first) })
+	for i := 1; i < len(blocks); i++ {
+		if blocks[i].first <= blocks[i-1].last {
+			t.Fatalf("%+v overlaps %+v", blocks[i], blocks[i-1])
 		}
 	}
 }
 
-// TestBlockBySetvalDiscardsNodeCache checks that the next value follows the block on a node that had cached values.
-func TestBlockBySetvalDiscardsNodeCache(t *testing.T) {
+// TestBlockBySetvalWithNodeCaches checks that a block follows the values of all nodes, and precedes their next ones. A
+// script that skips imported IDs relies on the latter.
+func TestBlockBySetvalWithNodeCaches(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
 	conns := connectAll(t, startVoters(t))
 	conns[0].Exec("CREATE SEQUENCE s WITH (order = node)")
 
+	// These calls leave values in each follower's node cache.
+	nextOnAllNodes := func() (values []int64) {
+		for _, conn := range conns {
+			values = append(values, sqltest.Column[int64](conn, "SELECT nextval('s') FROM generate_series(1, 50)")...)
+			values = append(values, sqltest.Value[int64](conn, "SELECT nextval('s')"))
+		}
+		return values
+	}
+
+	used := nextOnAllNodes()
 	for i, conn := range conns {
-		conn.Exec("SELECT nextval('s')")
 		last := sqltest.Value[int64](conn, "SELECT setval('s', nextval('s') + 99)")
-		if next := sqltest.Value[int64](conn, "SELECT nextval('s')"); next <= last {
-			t.Errorf("node%d returned %d after a block that ends at %d", i+1, next, last)
+		if highest := slices.Max(used); last-99 <= highest {
+			t.Errorf("the block of node%d starts at %d, but %d was already used", i+1, last-99, highest)
+		}
+
+		used = nextOnAllNodes()
+		if lowest := slices.Min(used); lowest <= last {
+			t.Errorf("a node returned %d after the block of node%d, which ends at %d", lowest, i+1, last)
 		}
 	}
 }

@@ -31,6 +31,7 @@ type node struct {
 	older   bool   // A member runs a release that lacks engine.ViewsFormat and all later formats.
 
 	direct          int // Number of calls of StartDirect.
+	discards        int // Number of calls of DiscardNodeCache.
 	requests        int
 	wake            func()   // The wake function of the latest request.
 	audited, unused []string // The arguments of Took and Unused.
@@ -143,8 +144,9 @@ func (h handle) NextRange(ctx context.Context, owner, n uint64, nearClock bool) 
 	})
 }
 
-func (h handle) Offline() bool    { return h.n.offline }
-func (h handle) Free(uint64) bool { return !h.n.locked }
+func (h handle) DiscardNodeCache() { h.n.discards++ }
+func (h handle) Offline() bool     { return h.n.offline }
+func (h handle) Free(uint64) bool  { return !h.n.locked }
 
 func (h handle) AwaitFree(context.Context, uint64) error {
 	once(&h.n.before)

@@ -57,8 +57,7 @@ const rangeAttempts = 3
 // there is no error, the caller must make the two calls instead.
 //
 // The sequence then continues as it would after those calls, and currval and lastval are the same. However, the quota
-// is charged for one value, and the stored position is always the last value of the range. No epoch starts, so with
-// order=node, other nodes keep their cached values, which precede the range.
+// is charged for one value, and the stored position is always the last value of the range.
 func (s *Caller) SetvalAsRange(
 	oid engine.OID, value engine.SetvalArgument, isCalled bool,
 ) (result int64, ok bool, err error) {
@@ -88,6 +87,13 @@ func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int
 		return 0, false, err
 	}
 
+	// With order=node, setval must invalidate the caches of other nodes, which a range does not do. Its nextval must
+	// not come from this node's cache either, because setval would then move the sequence backward.
+	if seq.Order == engine.OrderNode {
+		e.handle.DiscardNodeCache()
+		return 0, false, nil
+	}
+
 	// A range that passed the limit would use up the remaining values, although setval fails.
 	next, ok, err := s.predictNextval(e, seq)
 	if !ok {
@@ -109,7 +115,6 @@ func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int
 
 	// The next value must follow the block, as it does after setval.
 	e.discard(s.PID, engine.SkippedBySetval)
-	e.handle.DiscardNodeCache()
 
 	if !call.isCalled {
 		e.last = c.Block.First

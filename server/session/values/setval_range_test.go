@@ -116,6 +116,16 @@ func TestSetvalAsRangeDeclines(t *testing.T) {
 	s.expect("1000000000", s.takeBlock(999_999_999, true))
 }
 
+func TestSetvalAsRangeWithNodeCaches(t *testing.T) {
+	s := newSetter(t)
+	s.alter(func(seq *engine.Sequence) { seq.Order = engine.OrderNode })
+	s.expect(declined, s.takeBlock(9, true))
+
+	if s.node.discards != 1 || s.node.requests != 0 {
+		t.Errorf("got %d discards of the node cache and %d requests, want 1 and 0", s.node.discards, s.node.requests)
+	}
+}
+
 func TestSetvalAsRangeAfterDeferredSkip(t *testing.T) {
 	s := newSetter(t)
 	s.alter(func(seq *engine.Sequence) { seq.Params.Max = 100 })
