@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
@@ -193,6 +194,25 @@ func TestOvertakenSignalIsNotRepeated(t *testing.T) {
 	r.expect("hangup <nil>")
 
 	r.awaitWitness(first)
+	r.finish()
+}
+
+// TestKilledWitnessHidesNoLaterSignal sends SIGTERM to the witness alone, as "killall cat" would.
+func TestKilledWitnessHidesNoLaterSignal(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
+
+	r := startReporter(t)
+	first := r.awaitWitness(0)
+	must.OK(t, syscall.Kill(first, syscall.SIGTERM))
+	sqltest.Eventually(t, "the witness has died", func() bool { return len(r.children("cat\x00")) == 0 })
+
+	must.OK(t, r.Process.Signal(syscall.SIGHUP))
+	r.expect("hangup <nil>")
+	time.Sleep(2 * time.Second) // The relay's maxOvertaking.
+
+	must.OK(t, r.Process.Signal(syscall.SIGTERM))
+	r.expect("terminated <nil>")
 	r.finish()
 }
 

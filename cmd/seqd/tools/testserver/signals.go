@@ -34,6 +34,10 @@ func catchSignals() *relay {
 	return r
 }
 
+// maxOvertaking is how long a signal that has killed a witness may still be on its way to this process. After that, it
+// was sent to the witness alone, as by "killall cat", and must not hide a later one.
+const maxOvertaking = 2 * time.Second
+
 // forward passes signals to the command until it has exited.
 func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 	// The witness is younger than the command, so it has received no signal that the command has missed.
@@ -41,7 +45,7 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 	defer func() { current.stop() }()
 
 	// Signals can overtake each other, so the one that has killed a witness may be caught after another one.
-	sentToGroup := map[os.Signal]bool{}
+	witnessedAt := map[os.Signal]time.Time{}
 
 	for {
 		select {
@@ -51,12 +55,14 @@ func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 			r.received = true
 			old := current
 			current = startWitness()
-			sentToGroup[old.stop()] = true
+			fatal := old.stop()
+			witnessedAt[fatal] = time.Now()
 
-			if group, _ := syscall.Getpgid(command.Pid); !sentToGroup[sig] || group != syscall.Getpgrp() {
+			sentToGroup := fatal == sig || time.Since(witnessedAt[sig]) < maxOvertaking
+			if group, _ := syscall.Getpgid(command.Pid); !sentToGroup || group != syscall.Getpgrp() {
 				_ = command.Signal(sig) // The command may just have exited.
 			}
-			delete(sentToGroup, sig)
+			delete(witnessedAt, sig)
 		}
 	}
 }
