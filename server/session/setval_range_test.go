@@ -11,7 +11,7 @@ import (
 )
 
 // TestSetvalRunsAsRange checks that setval(s, nextval(s) + k) is one range wherever it is written. With is_called =
-// false, the stored position shows that: a range leaves its last value, and two calls leave the value after it.
+// false, another session can see that: a range stores its last value, and two calls store the value after it.
 func TestSetvalRunsAsRange(t *testing.T) {
 	const (
 		recipe = "setval('s', nextval('s') + 10, false)"
@@ -43,11 +43,12 @@ func TestSetvalRunsAsRange(t *testing.T) {
 			"SELECT setval('s', nextval('s') + size(), false)"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := connect(t, startServer(t).Addr())
+			addr := startServer(t).Addr()
+			c := connect(t, addr)
 			c.exec("CREATE TABLE t (id int); INSERT INTO t VALUES (10); CREATE SEQUENCE s OWNED BY t.id")
 			c.must(in)
 
-			got := c.exec("SELECT last_value || ' ' || is_called FROM s")
+			got := connect(t, addr).exec("SELECT last_value || ' ' || is_called FROM s")
 			if want := []string{"10 true"}; !slices.Equal(got, want) {
 				t.Errorf("got the position %q, want %q", got, want)
 			}

@@ -34,16 +34,33 @@ func (call setvalOfNext) rangeSize(p sequence.Params, first int64) uint64 {
 	return sequence.Skipped(p, from, to)
 }
 
-// A jump is a block of more than maxSmallBlock values that is also more than 1/jumpShare of the remaining ones.
-const (
-	maxSmallBlock = 1 << 20
-	jumpShare     = 1024
-)
-
 // isJump reports whether a block is too large for a range. The leader shortens a range at the sequence's limit, so a
-// few concurrent or repeated jumps would exhaust it. A jump would also count as use in the forecast of exhaustion.
+// few concurrent jumps would exhaust it. So would a single one that a follower sends again after a failover. A jump
+// would also count as use in the forecast of exhaustion.
+//
+// A small sequence is judged by all of its values, so that ordinary blocks stay atomic up to its limit.
 func isJump(p sequence.Params, first int64, n uint64) bool {
-	return n > maxSmallBlock && n > p.StepsLeft(first)/jumpShare
+	remaining := p.StepsLeft(first)
+	all := max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))
+
+	return n > max(1<<20, remaining/1024) || n > max(1024, all/16)
+}
+
+// uncalledBlock describes a range that has replaced a setval with is_called = false. The range has left the position
+// (last, true), where setval would have stored the equivalent (next, false).
+type uncalledBlock struct {
+	epoch      uint64
+	last, next int64
+}
+
+// shown returns the position that setval would have stored, if the sequence has not moved since the block. A program
+// that derives its block from last_value would otherwise take one value too early. b may be nil.
+func (b *uncalledBlock) shown(at engine.Position) engine.Position {
+	if b != nil && at.Epoch == b.epoch && at.State.IsCalled && at.State.LastValue == b.last {
+		at.State = sequence.State{LastValue: b.next}
+	}
+
+	return at
 }
 
 // errRangeOutdated means that a range does not match its setval, because another session has changed the sequence or
@@ -116,11 +133,12 @@ func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int
 	// The next value must follow the block, as it does after setval.
 	e.discard(s.PID, engine.SkippedBySetval)
 
+	result, _ = call.value(c.Block.First)
 	if !call.isCalled {
 		e.last = c.Block.First
+		e.uncalled = &uncalledBlock{epoch: c.epoch, last: c.Block.Last, next: result}
 	}
 
-	result, _ = call.value(c.Block.First)
 	return result, true, nil
 }
 

@@ -75,26 +75,28 @@ func TestSetvalAsRangeDiscardsOwnCache(t *testing.T) {
 func TestSetvalAsRangeDeclines(t *testing.T) {
 	increment3 := func(s *session) { s.alter(func(seq *engine.Sequence) { seq.Params.Increment = 3 }) }
 	upTo100 := func(s *session) { s.alter(func(seq *engine.Sequence) { seq.Params.Max = 100 }) }
+	upToMillion := func(s *session) { s.alter(func(seq *engine.Sequence) { seq.Params.Max = 1_000_000 }) }
 
 	for name, c := range map[string]struct {
 		k        int64
 		isCalled bool
 		happen   func(*session)
 	}{
-		"backward":              {-1, true, func(s *session) { s.allocateElsewhere(5) }},
-		"no values":             {0, false, func(*session) {}},
-		"between increments":    {10, true, increment3},
-		"past the limit":        {100, true, upTo100},
-		"continues past limit":  {100, false, upTo100},
-		"exhausted":             {0, true, func(s *session) { upTo100(s); s.allocateElsewhere(100) }},
-		"USAGE only":            {9, true, func(s *session) { s.grant(acl.Usage) }},
-		"read-only":             {9, true, func(s *session) { s.view.ReadOnly = true }},
-		"private position":      {9, true, func(s *session) { s.must(s.restart(s.begin(), 50)) }},
-		"shuffled":              {9, true, func(s *session) { s.change(func(tx *engine.Tx) error { return s.shuffle(tx, 1) }) }},
-		"older leader":          {9, true, func(s *session) { s.node.older = true }},
-		"CACHE 2":               {9, true, func(s *session) { s.alter(cacheTwo) }},
-		"CACHE 2, after a wait": {9, true, func(s *session) { s.whileLocked(func() { s.alter(cacheTwo) }) }},
-		"a jump":                {1 << 31, true, func(*session) {}},
+		"backward":                 {-1, true, func(s *session) { s.allocateElsewhere(5) }},
+		"no values":                {0, false, func(*session) {}},
+		"between increments":       {10, true, increment3},
+		"past the limit":           {100, true, upTo100},
+		"continues past limit":     {100, false, upTo100},
+		"exhausted":                {0, true, func(s *session) { upTo100(s); s.allocateElsewhere(100) }},
+		"USAGE only":               {9, true, func(s *session) { s.grant(acl.Usage) }},
+		"read-only":                {9, true, func(s *session) { s.view.ReadOnly = true }},
+		"private position":         {9, true, func(s *session) { s.must(s.restart(s.begin(), 50)) }},
+		"shuffled":                 {9, true, func(s *session) { s.change(func(tx *engine.Tx) error { return s.shuffle(tx, 1) }) }},
+		"older leader":             {9, true, func(s *session) { s.node.older = true }},
+		"CACHE 2":                  {9, true, func(s *session) { s.alter(cacheTwo) }},
+		"CACHE 2, after a wait":    {9, true, func(s *session) { s.whileLocked(func() { s.alter(cacheTwo) }) }},
+		"a jump":                   {1 << 31, true, func(*session) {}},
+		"much of a small sequence": {62_500, true, upToMillion},
 		"offline, without a leader": {9, true, func(s *session) {
 			s.alter(func(seq *engine.Sequence) { seq.Options = &engine.LabelOptions{Offline: 30} })
 			s.view.Current = false
@@ -111,6 +113,11 @@ func TestSetvalAsRangeDeclines(t *testing.T) {
 	s := newSetter(t)
 	upTo100(s)
 	s.expect("100", s.takeBlock(99, true))
+
+	s = newSetter(t)
+	upToMillion(s)
+	s.allocateElsewhere(940_000)
+	s.expect("1000000", s.takeBlock(59_999, true))
 
 	s = newSetter(t)
 	s.expect("1000000000", s.takeBlock(999_999_999, true))

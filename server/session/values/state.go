@@ -32,6 +32,8 @@ type entry struct {
 	permutation *shuffle.Permutation
 	mappedEpoch uint64
 
+	uncalled *uncalledBlock // The session's latest block with is_called = false, or nil. See setval_range.go.
+
 	oid     engine.OID
 	defined bool // Whether currval is defined.
 	cached  bool // Whether there are any cached values.

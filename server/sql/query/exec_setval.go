@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"slices"
 
 	"seqd/engine"
@@ -28,7 +27,7 @@ func (calls nestedCalls) enclosedBy(call *callExpr, inner int) nestedCalls {
 
 // setvalOfNextval returns the calls from a nextval to the given setval, or nil unless the value of that setval is the
 // sum of a nextval and other terms. No operand may have a volatile function or a subquery, because the operands are
-// evaluated before nextval. A function that is declared STABLE is trusted not to depend on it.
+// evaluated before nextval.
 func setvalOfNextval(setval *callExpr) nestedCalls {
 	sum := sumOfNextval(setval.args[1])
 	if sum == nil {
@@ -95,14 +94,23 @@ func roundsIntegers(cast *callExpr) bool {
 }
 
 // evalSetval evaluates the result of setvalOfNextval: as a range if the session can do that, and otherwise call by call.
+//
+// PostgreSQL calls nextval before it evaluates the later operands. That call is therefore made even if one of them
+// fails. If a STABLE function in them has read a sequence, they are evaluated again after the call.
 func (calls nestedCalls) evalSetval(f *frame) (value, error) {
-	if err := calls.evalOperands(f); err != nil {
+	if err := calls.evalEarlierOperands(f); err != nil {
 		return value{}, err
 	}
 
-	result, ok, err := calls.setvalAsRange(f)
-	if ok || err != nil {
-		return pgtypes.NewInt(result), err
+	reads := f.SequenceReads()
+	laterErr := calls.evalLaterOperands(f)
+	tooEarly := f.SequenceReads() != reads
+
+	if laterErr == nil && !tooEarly {
+		result, ok, err := calls.setvalAsRange(f)
+		if ok || err != nil {
+			return pgtypes.NewInt(result), err
+		}
 	}
 
 	next, err := calls[0].apply(f, calls[0].values)
@@ -110,22 +118,32 @@ func (calls nestedCalls) evalSetval(f *frame) (value, error) {
 		return value{}, err
 	}
 
+	if tooEarly {
+		laterErr = calls.evalLaterOperands(f)
+	}
+	if laterErr != nil {
+		return value{}, laterErr
+	}
+
 	return calls[1:].applyTo(f, next)
 }
 
-// evalOperands evaluates all operands, in the order in which they are written. If one fails that follows the nextval,
-// it makes that call, as PostgreSQL would have done before it reached the operand.
-func (calls nestedCalls) evalOperands(f *frame) error {
+// evalEarlierOperands evaluates the operands that are written before the nextval, and then its argument.
+func (calls nestedCalls) evalEarlierOperands(f *frame) error {
 	for _, call := range slices.Backward(calls) {
 		if err := call.evalArgs(f, 0, call.inner); err != nil {
 			return err
 		}
 	}
 
+	return nil
+}
+
+// evalLaterOperands evaluates the operands that are written after the nextval.
+func (calls nestedCalls) evalLaterOperands(f *frame) error {
 	for _, call := range calls[1:] {
 		if err := call.evalArgs(f, call.inner+1, len(call.args)); err != nil {
-			_, nextvalErr := calls[0].apply(f, calls[0].values)
-			return cmp.Or(nextvalErr, err)
+			return err
 		}
 	}
 

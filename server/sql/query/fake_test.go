@@ -190,6 +190,9 @@ func (f *fakeSession) SetVal(oid engine.OID, v int64, called bool) (int64, error
 	return v, nil
 }
 
+// SequenceReads is constant, because only a user's function can read a sequence in an operand of a range.
+func (f *fakeSession) SequenceReads() uint32 { return 0 }
+
 // SetValAsRange records the setval that would follow the value 1000, and declines.
 func (f *fakeSession) SetValAsRange(_ engine.OID, value engine.SetvalArgument, isCalled bool) (int64, bool, error) {
 	if v, ok := value(1000); ok {
