@@ -114,7 +114,7 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 			// The replacement of a regclass literal has its own cast, so it cannot follow a type, as in regclass 'name'.
 			_, replaced := names[c.Arg.Location()]
 			if replaced && d.Type == pgtypes.Regclass && c.Type.Pos < c.Arg.Location() {
-				if d.Domain == 0 {
+				if d.Domain == 0 && isPlainName(written, c.Type.Pos, c.Arg.Location()) {
 					names[c.Type.Pos] = ""
 				} else {
 					delete(names, c.Arg.Location())
@@ -138,6 +138,13 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 	}
 
 	return replaceNames(written, names)
+}
+
+// isPlainName reports whether replaceNames would replace all the text between two positions. That is false for a name
+// with a comment between its parts.
+func isPlainName(text string, from, to parser.Pos) bool {
+	between := strings.TrimSpace(string([]rune(targetPrefix + text)[from-1 : to-1]))
+	return reference.FindString(between) == between
 }
 
 // portableLiterals returns the literals in the text of e whose meaning depends on settings such as TimeZone and
