@@ -53,7 +53,8 @@ var (
 // parseChecked is ParseConnectionString without the hint about invisible characters.
 func parseChecked(dsn string) (*conninfo.Params, error) {
 	joined := joinedKeyword.FindStringSubmatch(quotedValue.ReplaceAllString(dsn, "="))
-	if joined != nil && connstring.SplitURL(dsn) == nil {
+	hidesKeyword := joined != nil && connstring.SplitURL(dsn) == nil
+	if hidesKeyword && !sameDatabase(dsn, joinedKeyword.ReplaceAllString(dsn, " $1=")) {
 		return nil, fmt.Errorf("expected an ordinary space before %s", joined[1])
 	}
 
@@ -75,6 +76,14 @@ func parseChecked(dsn string) (*conninfo.Params, error) {
 	}
 
 	return p, nil
+}
+
+// sameDatabase reports whether two connection strings are valid, and name the same hosts and the same database.
+func sameDatabase(a, b string) bool {
+	p, errA := conninfo.Parse(a)
+	q, errB := conninfo.Parse(b)
+
+	return errA == nil && errB == nil && p.Database == q.Database && slices.Equal(p.Hosts, q.Hosts)
 }
 
 // expandBareWord converts a word without "=" to a connection string. As in psql, the word is a database name. A word

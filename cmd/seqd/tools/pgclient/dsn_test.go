@@ -74,3 +74,15 @@ func TestErrorsNameInvisibleCharacters(t *testing.T) {
 		}
 	}
 }
+
+// A no-break space is harmless if the keyword that it hides has the value that applies anyway.
+func TestHiddenKeywordWithoutEffect(t *testing.T) {
+	const start = "host=127.0.0.1 user=shop application_name=x\u00a0"
+	t.Setenv("PGDATABASE", "")
+
+	for hidden, accepted := range map[string]bool{"dbname=shop": true, "dbname=orders": false, "port=1": false} {
+		if _, err := ParseConnectionString(start + hidden); (err == nil) != accepted {
+			t.Errorf("%s: got %v, want accepted=%t", hidden, err, accepted)
+		}
+	}
+}
