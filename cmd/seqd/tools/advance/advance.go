@@ -143,7 +143,7 @@ func (r *run) execute(ctx context.Context) {
 	}
 
 	r.report.read = true
-	r.report.warnIfOutdated()
+	r.report.warnIfOutdated(r.Options)
 	r.phase(ctx, r.jobs, "", r.checkMayAssign)
 	if !r.DryRun {
 		r.change(ctx)

@@ -2,6 +2,7 @@ package advance
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"seqd/engine/sequence"
@@ -82,8 +83,9 @@ func (j *ordinaryJob) noteAge() {
 	j.age = age{mayBeNewer: !isPast, unknown: isPast}
 }
 
-// warnIfOutdated is called once all jobs have read their IDs.
-func (r *Report) warnIfOutdated() {
+// warnIfOutdated is called once all jobs have read their IDs. A run with a corrected file adds no margin to the
+// sequences that this one resumes, so the advice must make up for that.
+func (r *Report) warnIfOutdated(o Options) {
 	mayBeNewer := func(result *Result) bool { return result.age.mayBeNewer || result.failed() }
 	if slices.ContainsFunc(r.Results, mayBeNewer) {
 		return
@@ -107,11 +109,19 @@ func (r *Report) warnIfOutdated() {
 	}
 
 	isLikely := !unknown || muchOlder > keys/2
-	if older > 0 && isLikely {
-		r.warnAbout(phrase.List(labels, ", "),
-			"no stored ID is known to be newer than the restored data, which is past the stored numbers of %s. "+
-				"Before the applications start, check that the file names their current databases. "+
-				"If it names an outdated copy, IDs will repeat, so correct it, and run the command again",
-			phrase.GroupedCount(older, "key"))
+	if older == 0 || !isLikely {
+		return
 	}
+
+	advice := "correct it, and run the command again"
+	if o.Resume && !o.DryRun && o.Margin > 0 {
+		advice += fmt.Sprintf(". That run adds no margin to resumed sequences, so then skip %s of each one "+
+			"that is called without a key; see docs/advance.md#estimated-positions", phrase.Count(o.Margin, "value"))
+	}
+
+	r.warnAbout(phrase.List(labels, ", "),
+		"no stored ID is known to be newer than the restored data, which is past the stored numbers of %s. "+
+			"Before the applications start, check that the file names their current databases. "+
+			"If it names an outdated copy, IDs will repeat, so %s",
+		phrase.GroupedCount(older, "key"), advice)
 }

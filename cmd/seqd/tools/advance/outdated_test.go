@@ -97,3 +97,14 @@ func TestOutdatedCopyNeedsARestoreAndAllIDs(t *testing.T) {
 	l.run(Options{Resume: true}, newer, "The hold continues")
 	l.wantOutdated(l.run(Options{}, older+newer), false)
 }
+
+// TestOutdatedCopyAndMargin checks that the advice replaces the margin only if a corrected run would omit it.
+func TestOutdatedCopyAndMargin(t *testing.T) {
+	l := newFixture(t, restoredCounters)
+	l.seqd.Hold()
+
+	outdated := keyed("a", "('x', 5), ('y', 8)") + plain("p", "SELECT 5")
+	l.run(Options{Resume: true, DryRun: true, Margin: 70}, outdated, "run the command again\n")
+	l.run(Options{Margin: 70}, outdated, "run the command again\n")
+	l.run(Options{Resume: true, Margin: 70}, outdated, "skip 70 values")
+}
