@@ -107,11 +107,13 @@ groups:
 
       # The next rule serves SeqdTwoClusters. A leader counts if its term began at least two minutes ago, and its last
       # sample is less than 90 seconds old. A replaced leader thus stops counting before its successor starts, even if
-      # its last sample stays visible. The limit of 90 seconds allows for one scrape per minute.
+      # its last sample stays visible. The limit of 90 seconds allows for one scrape per minute. If the target has
+      # its own label "version", Prometheus renames that of seqd_info to "exported_version".
       - record: seqd:established_leader_info
         expr: |
           seqd_info and time() - timestamp(seqd_info) < 90
-          and ignoring (leader, version) (seqd_raft_leader == 1 and seqd_raft_term == seqd_raft_term offset 2m)
+          and ignoring (leader, version, exported_version)
+          (seqd_raft_leader == 1 and seqd_raft_term == seqd_raft_term offset 2m)
 
       - alert: SeqdTwoClusters
         # The name and the start time identify a leader. A node that is scraped twice counts once, but its clone counts
@@ -119,7 +121,8 @@ groups:
         expr: |
           count by (job, namespace) (
             count_values by (job, namespace, leader) (
-              "start_time", process_start_time_seconds * ignoring (leader, version) group_right () seqd:established_leader_info
+              "start_time",
+              process_start_time_seconds * ignoring (leader, version, exported_version) group_right () seqd:established_leader_info
             )
           ) > 1
         for: 1m

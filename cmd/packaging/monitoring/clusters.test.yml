@@ -41,6 +41,15 @@ tests:
       - {series: 'seqd_raft_term{job="together", instance="b"}', values: '2x9'}
       - {series: 'seqd_info{job="together", instance="b", leader="b"}', values: '1x9'}
       - {series: 'process_start_time_seconds{job="together", instance="b"}', values: '100x9'}
+      # The targets have their own label "version".
+      - {series: 'seqd_raft_leader{job="labeled", instance="a", version="v1"}', values: '1x9'}
+      - {series: 'seqd_raft_term{job="labeled", instance="a", version="v1"}', values: '2x9'}
+      - {series: 'seqd_info{job="labeled", instance="a", version="v1", exported_version="1.1.0", leader="a"}', values: '1x9'}
+      - {series: 'process_start_time_seconds{job="labeled", instance="a", version="v1"}', values: '100x9'}
+      - {series: 'seqd_raft_leader{job="labeled", instance="b", version="v1"}', values: '1x9'}
+      - {series: 'seqd_raft_term{job="labeled", instance="b", version="v1"}', values: '2x9'}
+      - {series: 'seqd_info{job="labeled", instance="b", version="v1", exported_version="1.1.0", leader="b"}', values: '1x9'}
+      - {series: 'process_start_time_seconds{job="labeled", instance="b", version="v1"}', values: '160x9'}
       # A clone has the name and the term of its original.
       - {series: 'seqd_raft_leader{job="clone", instance="a"}', values: '1x9'}
       - {series: 'seqd_raft_term{job="clone", instance="a"}', values: '2x9'}
@@ -55,6 +64,7 @@ tests:
         eval_time: 9m
         exp_samples:
           - {labels: '{job="together"}', value: 37}
+          - {labels: '{job="labeled"}', value: 37}
           - {labels: '{job="clone"}', value: 37}
 
   - name: failovers, partitions and restores do not even make the alert pending
