@@ -76,3 +76,15 @@ func TestRangeAsDefault(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// A term that reads seqd's statistics sees the nextval before it, like one that reads the sequence.
+func TestSetvalTermReadsStatistics(t *testing.T) {
+	c := connect(t, startServer(t).Addr())
+	c.exec(`CREATE SEQUENCE s; CREATE FUNCTION pad() RETURNS bigint STABLE LANGUAGE sql
+		AS 'SELECT 100 - last_value % 100 FROM seqd.stat_sequences()'`)
+	c.exec("SELECT nextval('s')")
+
+	if got := c.exec("SELECT setval('s', nextval('s') + pad())"); !slices.Equal(got, []string{"100"}) {
+		t.Errorf("got %q, want 100", got)
+	}
+}

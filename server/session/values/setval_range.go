@@ -53,7 +53,7 @@ type uncalledBlock struct {
 	last, next int64
 }
 
-// shown returns the position that setval would have stored, if the sequence has not moved since the block. A program
+// shown returns the position that setval would have stored, if the sequence is at the end of the block. A program
 // that derives its block from last_value would otherwise take one value too early. b may be nil.
 func (b *uncalledBlock) shown(at engine.Position) engine.Position {
 	if b != nil && at.Epoch == b.epoch && at.State.IsCalled && at.State.LastValue == b.last {

@@ -66,7 +66,7 @@ type ServerSession interface {
 	// SetValAsRange runs setval(seq, value(nextval(seq)), isCalled) atomically. If ok is false and there is no error, the
 	// caller must call NextVal and SetVal instead.
 	SetValAsRange(seq engine.OID, value engine.SetvalArgument, isCalled bool) (result int64, ok bool, err error)
-	// SequenceReads counts the session's calls of CurrVal, LastVal and SequenceState. The count can wrap around.
+	// SequenceReads counts the session's calls of CurrVal, LastVal, SequenceState and SequenceUses. It can wrap around.
 	SequenceReads() uint32
 	// Advance implements seqd.advance.
 	Advance(seq engine.OID, value int64) (int64, error)

@@ -140,8 +140,8 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 	return replaceNames(written, names)
 }
 
-// isPlainName reports whether replaceNames would replace all the text between two positions. That is false for a name
-// with a comment between its parts.
+// isPlainName reports whether replaceNames would replace all the text between two positions. That is false if it has
+// a comment.
 func isPlainName(text string, from, to parser.Pos) bool {
 	between := strings.TrimSpace(string([]rune(targetPrefix + text)[from-1 : to-1]))
 	return reference.FindString(between) == between

@@ -34,8 +34,8 @@ func catchSignals() *relay {
 	return r
 }
 
-// maxOvertaking is how long a signal that has killed a witness may still be on its way to this process. After that, it
-// was sent to the witness alone, as by "killall cat", and must not hide a later one.
+// maxOvertaking is how long the signal that has killed a witness may follow another one to this process. If it has not
+// arrived by then, it was sent to the witness alone, as by "killall cat".
 const maxOvertaking = 2 * time.Second
 
 // forward passes signals to the command until it has exited.
