@@ -47,6 +47,7 @@ var published = []publishedRow{
 	{"values/s, pipelined", "pipelined", "Pipelined100", rateCell, seqdDisk, true},
 	{"p99 µs, one client", "latency", "Latency1", p99Cell, seqdDisk, true},
 	{"p99 µs, beside a heavy query", "beside", "BesideCatalog", p99Cell, seqdDisk, true},
+	{"p99.9 µs, beside a heavy query", "beside", "BesideCatalog", []string{p999Unit}, seqdDisk, false},
 	{"p99 µs, beside large strings", "beside", "BesideGarbage", p99Cell, seqdDisk, false},
 	{"values/s, follower", "follower", "By32", rateCell, followerName, false},
 	{label: "*Durable values*"},

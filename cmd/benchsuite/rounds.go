@@ -19,6 +19,7 @@ const (
 	leaderCPUUnit = "leader-" + cpuUnit
 	p50Unit       = "p50-µs"
 	p99Unit       = "p99-µs"
+	p999Unit      = "p99.9-µs"
 	slowUnit      = "%-over-1ms"
 	bytesUnit     = "KiB/conn"
 	soonUnit      = "KiB/conn-soon"
@@ -78,6 +79,7 @@ func (u *usage) figures(v *server) map[string]float64 {
 	}
 	if len(u.Latencies) > 0 || u.Values == 0 { // Not every client records latencies.
 		f[p50Unit], f[p99Unit] = u.Quantile(0.5).Seconds()*1e6, u.Quantile(0.99).Seconds()*1e6
+		f[p999Unit] = u.Quantile(0.999).Seconds() * 1e6
 		f[slowUnit] = 100 * u.ShareOver(time.Millisecond)
 	}
 

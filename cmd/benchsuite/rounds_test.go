@@ -133,3 +133,13 @@ func TestOverallFigures(t *testing.T) {
 		t.Errorf("got %v, %v", m, err)
 	}
 }
+
+// TestRareSlowCalls checks that the p99.9 shows slow calls that are too rare for the p99.
+func TestRareSlowCalls(t *testing.T) {
+	var u usage
+	u.Latencies = append(slices.Repeat([]time.Duration{time.Microsecond}, 199), time.Millisecond)
+
+	if f := u.figures(fakeServer(seqdDisk)); f[p99Unit] != 1 || f[p999Unit] != 1000 {
+		t.Errorf("got %v", f)
+	}
+}
