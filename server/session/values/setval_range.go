@@ -53,6 +53,15 @@ type uncalledBlock struct {
 	last, next int64
 }
 
+// tookUncalled records a sequence's latest uncalledBlock.
+func (t *State) tookUncalled(oid engine.OID, b *uncalledBlock) {
+	if t.uncalled == nil {
+		t.uncalled = map[engine.OID]*uncalledBlock{}
+	}
+
+	t.uncalled[oid] = b
+}
+
 // shown returns the position that setval would have stored, if the sequence is at the end of the block. A program
 // that derives its block from last_value would otherwise take one value too early. b may be nil.
 func (b *uncalledBlock) shown(at engine.Position) engine.Position {
@@ -136,7 +145,7 @@ func (s *Caller) trySetvalAsRange(oid engine.OID, call setvalOfNext) (result int
 	result, _ = call.value(c.Block.First)
 	if !call.isCalled {
 		e.last = c.Block.First
-		e.uncalled = &uncalledBlock{epoch: c.epoch, last: c.Block.Last, next: result}
+		s.State.tookUncalled(e.oid, &uncalledBlock{epoch: c.epoch, last: c.Block.Last, next: result})
 	}
 
 	return result, true, nil

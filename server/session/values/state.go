@@ -17,9 +17,13 @@ type State struct {
 	last     *entry                // The sequence that lastval refers to, or nil.
 	shuffler *shuffler             // Nil until the session uses a shuffled sequence.
 	count    uint64                // See Count.
+
+	// uncalled has the latest block with is_called = false of each entry that has taken one; see setval_range.go.
+	uncalled map[engine.OID]*uncalledBlock
 }
 
-// entry holds a session's state for one sequence, like PostgreSQL's SeqTableData.
+// entry holds a session's state for one sequence, like PostgreSQL's SeqTableData. It must fit in 128 bytes. In the next
+// size class, it keeps spans of short-lived objects from being freed, which costs 0.3 KiB per idle connection.
 type entry struct {
 	handle Handle          // Nil for a temporary or uncommitted sequence.
 	seen   *engine.Catalog // The most recent catalog in which the sequence is known to exist.
@@ -31,8 +35,6 @@ type entry struct {
 	// blocks of the epoch mappedEpoch. See definition.go.
 	permutation *shuffle.Permutation
 	mappedEpoch uint64
-
-	uncalled *uncalledBlock // The session's latest block with is_called = false, or nil. See setval_range.go.
 
 	oid     engine.OID
 	defined bool // Whether currval is defined.
@@ -183,6 +185,7 @@ func (t *State) Discard(pid uint32) {
 	}
 	t.entries = nil
 	t.last = nil
+	t.uncalled = nil
 }
 
 // ForgetDropped removes the entries of sequences that no longer exist in db. They would accumulate in a session that
@@ -192,6 +195,7 @@ func (t *State) ForgetDropped(pid uint32, db *engine.Database) {
 		if _, exists := db.SequenceByOID(oid); !exists && e != t.last {
 			e.discard(pid, engine.SkippedBySession)
 			delete(t.entries, oid)
+			delete(t.uncalled, oid)
 		}
 	}
 }
