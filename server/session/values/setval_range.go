@@ -35,7 +35,7 @@ func (call setvalOfNext) rangeSize(p sequence.Params, first int64) uint64 {
 }
 
 // isJump reports whether a block is too large for a range. The leader shortens a range at the sequence's limit, so a
-// few concurrent jumps would exhaust it. So would a single one that a follower sends again after a failover. A jump
+// few concurrent jumps could exhaust it. So could a single one that a follower sends again after a failover. A jump
 // would also count as use in the forecast of exhaustion.
 //
 // A small sequence is judged by all of its values, so that ordinary blocks stay atomic up to its limit.

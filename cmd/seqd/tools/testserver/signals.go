@@ -34,8 +34,8 @@ func catchSignals() *relay {
 	return r
 }
 
-// maxOvertaking is how long the signal that has killed a witness may follow another one to this process. If it has not
-// arrived by then, it was sent to the witness alone, as by "killall cat".
+// maxOvertaking is how long the relay expects the signal that has killed a witness, once it has caught another one
+// first. If that signal has not arrived by then, it was sent to the witness alone, as by "killall cat".
 const maxOvertaking = 2 * time.Second
 
 // forward passes signals to the command until it has exited.
