@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -31,9 +32,12 @@ func (d *driver) send(t *testing.T, command, sequence string) {
 	must.OK(t, err)
 }
 
-// output returns what the driver prints before the next "done".
+// output returns what the driver prints before the next "done". It kills a driver that takes too long.
 func (d *driver) output(t *testing.T) (text string) {
 	t.Helper()
+
+	timeout := time.AfterFunc(patience, func() { _ = d.process.Kill() })
+	defer timeout.Stop()
 
 	for d.out.Scan() {
 		if d.out.Text() == "done" {
