@@ -91,7 +91,7 @@ spec:
       containers:
       - name: seqd
         # Replace with the image in your registry. Name a version, so that a restart never upgrades a pod.
-        image: registry.example.org/seqd:1.1.0
+        image: registry.example.org/seqd:2.0.0
         imagePullPolicy: IfNotPresent
         args: [serve]
         env:
