@@ -18,7 +18,7 @@ import (
 )
 
 // Warning describes a setting that is valid, but probably does not do what the user intended. Such a setting is not
-// an error, because earlier releases accepted it and an upgrade must not stop a server from starting.
+// an error, because it must not stop a server from starting.
 type Warning struct {
 	Message string // A constant phrase, for use as a log message.
 	Setting string // The variable, key or flag. It never includes the value, which may be a secret.
