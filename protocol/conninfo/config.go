@@ -156,7 +156,7 @@ func checkPeer(ctx context.Context, conn net.Conn, name string) error {
 // ConfigAlone returns the configuration for a server that seqd has started. It ignores the environment and the
 // user's files.
 func ConfigAlone(text string) (*pgx.ConnConfig, error) {
-	p, err := parse(text, alone)
+	p, err := parse(text, func(values) error { return nil })
 	if err != nil {
 		return nil, err
 	}
