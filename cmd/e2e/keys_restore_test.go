@@ -10,7 +10,6 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
@@ -25,17 +24,21 @@ func keysStatements(t *testing.T, heading string) (statements []string) {
 	return statements
 }
 
-// rebuildGaplessNumbers runs the commands of the manual of 0.5.0, which end by resuming the sequences.
+// rebuildGaplessNumbers runs seqd advance for the documents of docs/keys.md.
 func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 	t.Helper()
 
-	commands, err := os.ReadFile("testdata/gapless-0.5.0.sh")
-	must.OK(t, err)
-	script := `psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Repeat(string(commands), 2)
-	runScript(t, t.TempDir(), script, "IDS="+ids, "SHOP="+shop, "PSQL="+pgserver.Program(t, "psql"))
+	file := filepath.Join(t.TempDir(), "ids.yaml")
+	must.OK(t, os.WriteFile(file, fmt.Appendf(nil, `seqd: %q
+databases: {shop: %q}
+sequences:
+  invoices: {keys: gapless, queries: {shop: "SELECT number_key, id, number FROM documents"}, queries-without-key: none}
+  plain: {keys: none, queries: none}
+`, ids, shop), 0o600))
+	seqdserver.RunForTest(t, "advance", file, "--resume")
 }
 
-// TestGaplessNumbersAfterRestore follows the procedure of 0.5.0, and then retries every request.
+// TestGaplessNumbersAfterRestore restores a backup without a hold, rebuilds the numbers, and retries every request.
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
 
@@ -53,7 +56,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	keyOf := func(id string) string { return map[bool]string{true: "kept", false: "lost"}[id < "x"] }
 	number := func(id string) int64 { return sqltest.Column[int64](seqd, allocate, keyOf(id), id)[0] }
 
-	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE plain")
+	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = 'forever'); CREATE SEQUENCE plain")
 	app.Exec(table)
 	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h", "x", "y"}
 	for _, id := range ids {

@@ -262,7 +262,7 @@ func TestWarnsAboutASubscription(t *testing.T) {
 	wantWarning(t, tooltest.Seqd(t, 0, "advance", file), "")
 }
 
-// A check never changes seqd, so it can only warn about a sequence that a move with release 0.7.0 has not passed.
+// A check never changes seqd, so it can only warn about an old sequence that a move has not passed.
 func TestCheckWarnsAboutTheOldSequence(t *testing.T) {
 	t.Parallel()
 
@@ -274,7 +274,7 @@ func TestCheckWarnsAboutTheOldSequence(t *testing.T) {
 	wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--check"), "")
 }
 
-// A move with release 0.8.0 has left the sequence inside the last pool. That is no reason for an alarm.
+// An earlier move has left the sequence inside the last pool. That is no reason for an alarm.
 func TestCheckIgnoresThePool(t *testing.T) {
 	t.Parallel()
 

@@ -1,7 +1,6 @@
 package advance
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,13 +14,6 @@ import (
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/tooltest"
-)
-
-// The restore procedure of release 0.6.0, which consists of psql scripts.
-const (
-	scriptsPage    = "cmd/e2e/advance/testdata/procedure-0.6.0.txt"
-	scriptsSection = "Restore procedure"
-	gaplessSection = "Gapless numbers after a restore"
 )
 
 const companySequences = `
@@ -42,7 +34,6 @@ const oddKey = `E'it''s "ü", \\.\n\t:ids $$'`
 type company struct {
 	t           *testing.T
 	dir, node   string
-	binary      string // of the next server; "" for the current one
 	server      *seqdserver.Server
 	ids, eu, us *tooltest.Database
 	documents   []*tooltest.Database // The database of each document, by ID.
@@ -58,8 +49,6 @@ func newCompany(t *testing.T) *company {
 	}
 	c.start("old")
 	c.ids.Exec(companySequences)
-	c.save("advance.sql", manual.Code(t, scriptsPage, scriptsSection)[0])
-	c.save("gapless.sql", manual.Code(t, scriptsPage, gaplessSection)[0])
 	return c
 }
 
@@ -67,7 +56,6 @@ func (c *company) start(dataDir string) {
 	c.server = seqdserver.ForTest(c.t, seqdserver.Options{
 		DataDir: filepath.Join(c.dir, dataDir),
 		Args:    []string{"--cluster-listen", c.node},
-		Binary:  c.binary,
 	})
 	c.ids = tooltest.On(c.t, c.server, "postgres")
 }
@@ -133,132 +121,6 @@ func (c *company) wantGapless() {
 				c.t.Fatalf("key %q has a gap or a duplicate: %v", key, list)
 			}
 		}
-	}
-}
-
-// use stores n IDs of each kind. Only the database us has orders, and its other tables stay empty.
-func (c *company) use(n int) {
-	c.t.Helper()
-	series := fmt.Sprintf(" FROM generate_series(1, %d)", n)
-	tooltest.Store(c.ids, c.us, "orders", "SELECT nextval('orders_id_seq')"+series)
-	tooltest.Store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
-	tooltest.Store(c.ids, c.eu, "tickets", "SELECT nextval('tickets')"+series)
-	tooltest.Store(c.ids, c.eu, "messages", "SELECT nextval('messages', "+oddKey+")")
-	tooltest.Store(c.ids, c.eu, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
-}
-
-// rebootAndWantHeld kills the server, and starts it with its usual options.
-func (c *company) rebootAndWantHeld() {
-	must.OK(c.t, c.server.Kill9())
-	c.start("data")
-
-	for _, args := range []string{
-		"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'",
-	} {
-		err := c.ids.TryExec("SELECT nextval(" + args + ")")
-		if err == nil || !strings.Contains(err.Error(), "is held") {
-			c.t.Errorf("nextval(%s): %v", args, err)
-		}
-	}
-}
-
-// TestRestoreScripts runs the commands and scripts of 0.6.0, with other paths and addresses, and without the estimate.
-// After the data was saved, the old server created a sequence, and returned IDs of every kind.
-func TestRestoreScripts(t *testing.T) {
-	t.Parallel()
-
-	for _, command := range []string{"seqd restore", "seqd cluster recover"} {
-		t.Run(command, func(t *testing.T) {
-			t.Parallel()
-
-			const lost = "CREATE SEQUENCE messages;"
-			c := newCompany(t)
-			c.eu.Exec("INSERT INTO tickets VALUES (1)") // This ID is older than the shuffled range.
-			c.ids.Exec("SELECT nextval('orders_id_seq'), nextval('tickets')")
-			c.addDocuments("'kept'", "wsas")
-
-			if command == "seqd restore" {
-				c.run("seqd backup backup --node " + c.node)
-			} else { // A copy of the data directory stands for a node that lags behind.
-				must.OK(t, errors.Join(c.server.Stop(),
-					os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
-				c.start("old")
-			}
-
-			c.ids.Exec(lost + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
-			c.save("lost-changes.sql", lost)
-			c.use(12000)
-			c.addDocuments("'kept'", "ssasaassaww")
-			c.addDocuments(oddKey, "assw")
-			must.OK(t, c.server.Kill9())
-
-			c.follow(command)
-			c.use(500)
-			c.wantGapless()
-
-			if c.ids.Number("SELECT nextval('events')") <= c.eu.Number("SELECT max(id) FROM events") {
-				t.Error("time-ordered IDs do not follow the old ones")
-			}
-
-			n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'")
-			if n != 1024 {
-				t.Errorf("%d worker numbers are reserved", n)
-			}
-
-			tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
-		})
-	}
-}
-
-// follow runs the procedure with the given command in step 2.
-func (c *company) follow(command string) {
-	t := c.t
-	paths := strings.NewReplacer("--hold", "--hold --skip 1", "/backups/seqd", "backup", "/srv/seqd", "data")
-	var export string
-	for _, block := range commandsOf(t, scriptsPage, scriptsSection) {
-		switch {
-		case strings.HasPrefix(block, command):
-			c.run(paths.Replace(block))
-			c.start("data")
-		case strings.Contains(block, "--hold"):
-		case strings.HasPrefix(block, "export"):
-			export, _, _ = strings.Cut(block, "\n")
-		case strings.Contains(block, "advance.sql"):
-			for range 2 {
-				c.run(export, block, commandsOf(t, scriptsPage, gaplessSection)[0],
-					commandsOf(t, scriptsPage, "After a restore")[0])
-				c.rebootAndWantHeld()
-			}
-		case strings.HasPrefix(block, "seqd sync"):
-			tooltest.WantLine(t, c.run(export, block), "stay held")
-			c.rebootAndWantHeld()
-			tooltest.WantLine(t, tooltest.Sync(c.ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"),
-				2, "--only", "orders_id_seq"), "held on the source")
-		default:
-			c.run(export, block)
-		}
-	}
-}
-
-// TestGaplessRepairWithoutADatabase hides the documents of one database from the repair, which must not go unnoticed.
-func TestGaplessRepairWithoutADatabase(t *testing.T) {
-	t.Parallel()
-
-	empty := tooltest.InPostgres(t, companyTables)
-	for states, want := range map[string]string{"sssssw": "every_gap_has_a_document", "sssww": "two requests for key"} {
-		c := newCompany(t)
-		c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
-		c.addDocuments("'k'", states)
-		must.OK(t, c.server.Kill9())
-		c.start("data")
-		repair := commandsOf(t, scriptsPage, gaplessSection)[0]
-		tooltest.WantLine(t, c.run(fmt.Sprintf("if (US=$EU; %s); then exit 1; fi", repair)), "duplicate key")
-		tooltest.WantLine(t,
-			c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.DSN(), repair)), want)
-
-		c.us.Exec("ALTER TABLE documents ENABLE ROW LEVEL SECURITY")
-		tooltest.WantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`,
-			repair)), "row-level security")
 	}
 }
 

@@ -1,171 +1,21 @@
 package seqsync
 
 import (
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
-	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
-const idsSchema = `
-CREATE EXTENSION seqd_keys;
-CREATE SEQUENCE orders_id_seq; CREATE SEQUENCE moved_id_seq; CREATE SEQUENCE imported_id_seq; CREATE SEQUENCE invoices;
-CREATE SEQUENCE scans_id_seq; SECURITY LABEL FOR seqd ON SEQUENCE scans_id_seq IS 'order=node offline=10s';
-CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
-CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled';
-CREATE TABLE counters (name text PRIMARY KEY, last bigint); INSERT INTO counters VALUES ('receipts', 0);
-CREATE TABLE snowflake_time (number bigint PRIMARY KEY, reserved bigint NOT NULL)`
-
-// shopSchema has a unique constraint for every kind of ID, so that PostgreSQL rejects any repetition.
-const shopSchema = `
-CREATE TABLE orders (id bigserial PRIMARY KEY); CREATE TABLE moved (id bigserial PRIMARY KEY); CREATE TABLE imported (id bigserial PRIMARY KEY);
-CREATE TABLE scans (id bigserial PRIMARY KEY); CREATE TABLE refunds (id bigserial PRIMARY KEY);
-CREATE TABLE events (id bigint PRIMARY KEY); CREATE TABLE tickets (id bigint PRIMARY KEY); CREATE TABLE receipts (number bigint PRIMARY KEY);
-CREATE TABLE documents (id text PRIMARY KEY, number_key text, number bigint, UNIQUE (number_key, number));
-CREATE TABLE reserved_seconds (second bigint PRIMARY KEY)`
-
-const lostChanges = `
-ALTER SEQUENCE moved_id_seq RESTART 50000000; SELECT setval('imported_id_seq', 70000000); CREATE SEQUENCE refunds_id_seq;`
-
-// useIDs allocates IDs of every kind, and stores them. The argument n is the number of IDs per sequence.
-func useIDs(ids, shop *tooltest.Database, n int, round string, sequences ...string) {
-	ids.T.Helper()
-	for _, name := range append(sequences, "orders_id_seq", "moved_id_seq", "imported_id_seq",
-		"scans_id_seq", "events", "tickets") {
-		tooltest.Store(ids, shop, strings.TrimSuffix(name, "_id_seq"),
-			fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", name, n))
-	}
-
-	tooltest.Store(ids, shop, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
-	tooltest.Store(ids, shop, "reserved_seconds", `
-INSERT INTO snowflake_time AS t VALUES (7, 1000) ON CONFLICT (number) DO UPDATE SET reserved = t.reserved + 1000 RETURNING reserved / 1000`)
-
-	for _, key := range []string{"before", "lost", "after"} {
-		if key == "before" || round != "before" {
-			id := key + round
-			shop.Exec(fmt.Sprintf("INSERT INTO documents VALUES ('%s', '%s', %d)",
-				id, key, ids.Number("SELECT nextval('invoices', $1, $2)", key, id)))
-		}
-	}
-}
-
-// TestOldRestoreProcedure follows the manual of 0.5.0. After the data was saved, the old server executed DDL and
-// setval, and returned more IDs than seqd estimates.
-func TestOldRestoreProcedure(t *testing.T) {
-	t.Parallel()
-
-	for command, other := range map[string]string{
-		"seqd restore":         "seqd cluster recover",
-		"seqd cluster recover": "seqd restore",
-	} {
-		t.Run(command, func(t *testing.T) {
-			t.Parallel()
-
-			const parcels = "CREATE TABLE parcels (id bigserial PRIMARY KEY)"
-			shop := tooltest.InPostgres(t, shopSchema)
-			eu := tooltest.InPostgres(t, parcels)
-			us := tooltest.InPostgres(t, parcels)
-			dir := t.TempDir()
-			clusterPort := ports.AddrForTest(t)
-			data := filepath.Join(dir, "data")
-			old := seqdserver.ForTest(t, seqdserver.Options{
-				DataDir: filepath.Join(dir, "old"),
-				Args:    []string{"--cluster-listen", clusterPort},
-			})
-			ids := tooltest.On(t, old, "postgres")
-			ids.Exec(idsSchema)
-			ids.Exec(tooltest.Seqd(t, 0, "feed", "--print-grants", "feeder", "--from", ids.DSN()))
-			useIDs(ids, shop, 10, "before")
-			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder",
-				"--to", eu.DSN(), "--block", "100")
-
-			if command == "seqd restore" {
-				tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
-			} else { // A copy of the data directory stands for a node that lags behind.
-				must.OK(t, old.Stop())
-				must.OK(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "old"))))
-				must.OK(t, old.Restart())
-				ids = tooltest.On(t, old, "postgres")
-			}
-
-			ids.Exec(lostChanges + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
-
-			// The stored IDs must straddle the 4,096 values that seqd skips.
-			ids.Exec("SELECT count(nextval('orders_id_seq')), count(nextval('tickets')) FROM generate_series(1, 4000)")
-			useIDs(ids, shop, 1500, "lost", "refunds_id_seq")
-			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder",
-				"--to", eu.DSN(), "--to", us.DSN(), "--block", "100000000")
-			must.OK(t, old.Kill9())
-
-			must.OK(t, os.WriteFile(filepath.Join(dir, "lost-changes.sql"), []byte(lostChanges), 0o600))
-			followProcedure(t, dir, other, "/backups/seqd", "backup", "/srv/seqd", data,
-				"host=a dbname=shop user=watcher", shop.DSN(),
-				"host=b dbname=eu user=feeder", eu.DSN(), "host=c dbname=us user=feeder", us.DSN())
-
-			ids = tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
-			got := ids.Number("SELECT nextval('invoices', 'lost', 'lostlost')")
-			want := shop.Number("SELECT number FROM documents WHERE id = 'lostlost'")
-			if got != want {
-				t.Errorf("a retried request received %d, want %d", got, want)
-			}
-
-			lastEvent := shop.Number("SELECT max(id) FROM events")
-			useIDs(ids, shop, 500, "after", "refunds_id_seq")
-			if n := shop.Number("SELECT count(*) FROM events WHERE id > $1", lastEvent); n != 500 {
-				t.Errorf("only %d of 500 time-ordered IDs follow the old ones", n)
-			}
-
-			next := ids.Number("SELECT nextval('parcels_id_seq')")
-			end := us.Number("SELECT max_value FROM pg_sequences")
-			if next <= end {
-				t.Errorf("seqd feed would assign the ID %d, but IDs up to %d are assigned", next, end)
-			}
-		})
-	}
-}
-
-// followProcedure runs the commands of the old procedure, except for the block that starts with omit. The remaining
-// arguments are pairs of old and new text.
-func followProcedure(t *testing.T, dir, omit string, replace ...string) {
-	t.Helper()
-
-	addr := ports.AddrForTest(t)
-	replace = append(replace, "127.0.0.1:6433", addr, "port=6433", "port="+strings.TrimPrefix(addr, "127.0.0.1:"))
-	here := strings.NewReplacer(replace...)
-	text, err := os.ReadFile("testdata/procedure-0.5.0.txt")
-	must.OK(t, err)
-	page := here.Replace(string(text))
-
-	var commands []string
-	var server *seqdserver.Server
-	for _, block := range manual.Blocks(page) {
-		switch first := strings.TrimSpace(block.Commands[0]); {
-		case strings.HasPrefix(first, omit):
-		case strings.HasPrefix(first, "seqd --"):
-			tooltest.Shell(t, dir, commands)
-			words := strings.Fields(first)
-			server = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]})
-			commands = nil
-		default:
-			commands = append(commands, block.Commands...)
-		}
-	}
-
-	tooltest.Shell(t, dir, commands)
-	must.OK(t, server.Stop())
-}
-
-// restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup.
-func restoredSeqd(t *testing.T, setup string) *tooltest.Database {
+// restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup. The flags are
+// those of seqd restore.
+func restoredSeqd(t *testing.T, setup string, flags ...string) *tooltest.Database {
 	dir := t.TempDir()
 	clusterPort := ports.AddrForTest(t)
 	old := seqdserver.ForTest(t, seqdserver.Options{
@@ -175,10 +25,25 @@ func restoredSeqd(t *testing.T, setup string) *tooltest.Database {
 	name := tooltest.NewDatabase(t, old.Port(), setup).Name
 	tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
 	must.OK(t, old.Kill9())
-	tooltest.Seqd(t, 0, "restore", filepath.Join(dir, "backup"),
-		"--data-dir", filepath.Join(dir, "new"), "--skip", "100")
+	tooltest.Seqd(t, 0, append([]string{"restore", filepath.Join(dir, "backup"),
+		"--data-dir", filepath.Join(dir, "new"), "--skip", "100"}, flags...)...)
 
 	return tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "new")}), name)
+}
+
+// The command advances held sequences without resuming them, and does not trust a source that is on hold.
+func TestDuringAHold(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, "CREATE TABLE orders (id bigserial PRIMARY KEY); INSERT INTO orders VALUES (5000)")
+	ids := restoredSeqd(t, "CREATE SEQUENCE orders_id_seq", "--hold")
+
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 0), "stay held")
+	tooltest.WantLine(t, tooltest.Sync(ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2),
+		"held on the source")
+
+	ids.Exec("SELECT seqd.resume('orders_id_seq')")
+	ids.WantNext(map[string]int64{"orders_id_seq": 5001})
 }
 
 func TestUncheckedAfterRestore(t *testing.T) {

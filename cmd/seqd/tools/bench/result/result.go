@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Format is the newest version of the file format. Increment it whenever an older seqd would misread or reject a
+// Format is the version of the file format that Write uses. Increment it whenever an older seqd would misread or reject a
 // file written by the new one. Version 2 adds Target.Role, and version 3 adds Point.Insert.
 const Format = 3
 
