@@ -39,7 +39,7 @@ func TestDebianPackage(t *testing.T) {
 		"cluster": clusterLifecycle,
 		"archive": archiveLifecycle,
 		"afresh":  startAfresh,
-		"upgrade": upgradeAndGoBack,
+		"upgrade": upgradeService,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

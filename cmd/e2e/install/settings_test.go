@@ -3,10 +3,8 @@ package install
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -45,7 +43,6 @@ func testSettings(t *testing.T, deb string) {
 		mounts = append(mounts, mount{earlierDeb(t, release), "/" + release + ".deb"})
 		stories["upgrade from "+release+" unedited"] = func(s *system) { upgradeSettings(s, release, "true") }
 		stories["upgrade from "+release+" edited"] = func(s *system) { upgradeSettings(s, release, editSettings) }
-		stories["back to "+release] = func(s *system) { backFromFirstInstallation(s, release) }
 	}
 
 	for name, story := range stories {
@@ -209,47 +206,21 @@ func upgradeAfterRemoval(s *system) {
 	s.keeps("--install /new.deb")
 }
 
-// upgradeSettings upgrades from a release after running the script edit, and goes back to each earlier release.
+// upgradeSettings upgrades from a release after running the script edit.
 func upgradeSettings(s *system, release, edit string) {
 	s.sh(dpkg + " --install /" + release + ".deb; " + edit)
 	if out := s.keeps("--install /new.deb"); strings.Contains(out, "/etc/seqd") {
 		s.t.Errorf("the upgrade has a message about /etc/seqd:\n%s", out)
 	}
 
-	// dpkg remembers the conffile of the release, so going back to the same one asks nothing.
 	s.keeps("--install /new.deb")
-	s.keeps("--install /" + release + ".deb")
-	s.keeps("--install /new.deb")
-
-	// For another release, dpkg replaces an unedited file with that release's defaults.
-	if edit == editSettings {
-		for _, other := range slices.Sorted(maps.Keys(conffileReleases)) {
-			s.keeps("--force-confold --install /" + other + ".deb")
-			s.keeps("--install /new.deb")
-		}
-	}
-
 	s.keeps("--remove seqd")
 	s.purge()
 }
 
-// backFromFirstInstallation goes back to a release that was never installed. Its package makes dpkg ask about the
-// settings, which no later package can prevent.
-func backFromFirstInstallation(s *system, release string) {
-	s.sh(dpkg + " --install /new.deb; " + editSettings)
-	s.fails(dpkg+" --install /"+release+".deb", question)
-	s.keeps("--force-confold --configure seqd")
-	s.purge()
-
-	s.sh(dpkg + " --install /new.deb")
-	s.keeps("--force-confold --install /" + release + ".deb")
-	s.keeps("--install /new.deb")
-	s.purge()
-}
-
-// upgradeAndGoBack takes a service that has a bundle from 0.8.0 to this release with apt, and back to each earlier
-// one. The client needs the bundle's settings to connect, and must never receive a duplicate.
-func upgradeAndGoBack(s *site) {
+// upgradeService takes a service that has a bundle from 0.8.0 to this release with apt. The client needs the bundle's
+// settings to connect, and must never receive a duplicate.
+func upgradeService(s *site) {
 	t := s.t
 	testskip.OnRequest(t, os.Getenv(freshEnv) != "", "make packages-check")
 
@@ -259,11 +230,9 @@ func upgradeAndGoBack(s *site) {
 		testskip.Missing(t, testskip.Root, fmt.Errorf("%s does not run systemd", db1.name))
 	}
 
-	for release := range conffileReleases {
-		content, err := os.ReadFile(releasedDeb(t, release))
-		must.OK(t, err)
-		s.put(db1, release+".deb", content)
-	}
+	content, err := os.ReadFile(releasedDeb(t, "0.8.0"))
+	must.OK(t, err)
+	s.put(db1, "0.8.0.deb", content)
 
 	db1.run(t, "sh", "-ec", defaultAnswers)
 	for _, line := range []string{
@@ -280,10 +249,6 @@ func upgradeAndGoBack(s *site) {
 	c := &client{site: s}
 	c.nextvalAt(1)
 
-	const back = "sudo dpkg --force-confold --install "
-	upgrade := "sudo apt install ./dist/" + filepath.Base(s.deb)
-	for _, line := range []string{upgrade, back + "0.9.0.deb", upgrade, back + "0.8.0.deb"} {
-		s.enter(db1, line)
-		c.nextvalAt(1)
-	}
+	s.enter(db1, "sudo apt install ./dist/"+filepath.Base(s.deb))
+	c.nextvalAt(1)
 }

@@ -91,7 +91,7 @@ func (w *world) useSequence(about subject) {
 		w.violation(about, "does not serve", fmt.Sprintf("%v; %s", err, hint(err)))
 	case sqlState(err) != "55000" || hint(err) == "":
 		w.violation(about, "fails without 55000 and a hint", err.Error())
-	case w.has.suspension && !w.listedAsSuspended(about):
+	case !w.listedAsSuspended(about):
 		w.violation(about, "is missing from seqd.suspended_sequences", err.Error())
 	default:
 		w.tally.of(k).refused++

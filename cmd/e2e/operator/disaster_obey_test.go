@@ -31,7 +31,6 @@ var rules = []rule{
 	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
 	{"replace outdated data", `(is fenced|lost commits|cluster lacks|created by)` + linkToTable,
 		nil, (*disaster).followTable},
-	{"merge as in 0.7.0", `runbook.md#commits-lost`, nil, (*disaster).followTable},
 	{"start nodes", `is down|nodes that are down|nothing listens`,
 		func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
 	{"replace lost nodes", `lost their data` + linkToTable, (*disaster).mostAreLost, (*disaster).followTable},
@@ -183,18 +182,13 @@ func (d *disaster) found(n *node, words []string) {
 	}
 
 	out, err := d.command(subject{}, slices.Concat([]string{"seqd"}, words, []string{"--data-dir", n.name})...)
-
-	switch {
-	case err != nil || !strings.Contains(out, "any others with empty data directories"):
+	if err != nil || !strings.Contains(out, "any others with empty data directories") {
 		d.giveUp(subject{}, "the operator cannot follow this: %v\n%s", err, out)
-	case strings.Contains(out, `step 4 under "Replicas differ"`): // The runbook of 0.7.0 resumed a merge at once.
-		d.startAllBut(n)
-		d.mustBecomeReady(n)
-		d.runSQL(n, "SELECT count(seqd.resume(sequence)) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
-	default:
-		d.founded = true
-		d.startAllBut(n)
+		return
 	}
+
+	d.founded = true
+	d.startAllBut(n)
 }
 
 var suggestedStatement = regexp.MustCompile(`DELETE FROM .*;`)

@@ -139,8 +139,7 @@ func (r *run) runDisasters(t *testing.T) {
 
 	r.began = time.Now()
 	for _, p := range aimedPlans {
-		supported := r.has.existingCluster || !p.needsExistingCluster()
-		if supported && r.archived == (p.postgres != "") {
+		if r.archived == (p.postgres != "") {
 			suffer(r.firstSeed, p.name, func(*world) plan { return p })
 		}
 	}

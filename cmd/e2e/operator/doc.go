@@ -63,7 +63,7 @@
 //
 // # Running the test
 //
-//	SEQD_BIN       the binary to test, which can be an earlier release
+//	SEQD_BIN       the binary to test
 //	SEQD_SEED      the seed of the first world (default: 1)
 //	SEQD_SCALE     how many minutes to run; the first world always takes all its steps (default: 0, one short world)
 //	STEPS          a regular expression that selects steps (default: all)

@@ -62,11 +62,11 @@ func (k *kind) sequence() string {
 }
 
 // migration returns the application's schema. The role backup can read everything, but cannot see secrets.
-func migration(has features) string {
+func migration() string {
 	var b strings.Builder
 	b.WriteString("CREATE EXTENSION seqd_keys;\nCREATE SCHEMA app;\n")
 	for _, k := range kinds {
-		b.WriteString(k.create(has) + ";\n")
+		b.WriteString(k.create() + ";\n")
 	}
 
 	b.WriteString("GRANT USAGE ON SCHEMA app TO backup;\n")
@@ -75,7 +75,7 @@ func migration(has features) string {
 	return b.String()
 }
 
-func (k *kind) create(has features) string {
+func (k *kind) create() string {
 	sql := strings.TrimSpace(fmt.Sprintf("CREATE SEQUENCE %s %s", k.sequence(), k.clauses))
 	switch {
 	case k.identity:
@@ -83,7 +83,7 @@ func (k *kind) create(has features) string {
 			k.relation(), k.clauses)
 	case k.unlogged:
 		sql = "CREATE UNLOGGED SEQUENCE " + k.sequence()
-	case k.label != "" && has.optionSyntax:
+	case k.label != "":
 		return sql + " WITH " + optionList(k.label)
 	}
 

@@ -58,7 +58,7 @@ func (w *world) others(n *node) []*node {
 // usesExistingCluster reports whether the operator sets --existing-cluster after the first start. The other worlds
 // check the guards that the setting would hide. The modulus differs from those of startWithArchive, so that all
 // combinations occur.
-func (w *world) usesExistingCluster() bool { return w.has.existingCluster && w.seed%7 < 4 }
+func (w *world) usesExistingCluster() bool { return w.seed%7 < 4 }
 
 // setExistingCluster adds --existing-cluster to the flags of all nodes, or removes it.
 func (w *world) setExistingCluster(set bool) {

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,7 +31,6 @@ type run struct {
 	archived  bool   // The clusters have an archive.
 
 	seqdBin, postgresBin string
-	has                  features
 	postgres             *pgserver.Server // The primary.
 	standby              *pgserver.Server // Nil without an archive.
 	endpoint             *endpoint        // Nil if the URL lists the servers themselves.
@@ -46,15 +44,6 @@ func (r *run) short() bool { return r.duration == 0 }
 // isOver reports whether the time is up for the world with this seed. The first world always takes all its steps.
 func (r *run) isOver(seed uint64) bool {
 	return seed != r.firstSeed && time.Since(r.began) >= r.duration
-}
-
-// features lists what the binary under test supports, so that the test also runs against earlier releases.
-type features struct {
-	optionSyntax    bool // CREATE SEQUENCE … WITH, and ALTER SEQUENCE … SET and RESET.
-	suspension      bool // seqd.suspended_sequences and seqd.resume.
-	recoverDryRun   bool
-	advance         bool // seqd advance.
-	existingCluster bool // --existing-cluster. The same release began to tolerate a leftover --archive-complete.
 }
 
 func TestOperator(t *testing.T)            { newRun(t, false).runWorlds(t) }
@@ -92,8 +81,6 @@ func newRun(t *testing.T, archived bool) *run {
 	r.selected, err = regexp.Compile(os.Getenv("STEPS"))
 	must.OK(t, err)
 	r.ports = choosePorts(t, 2+4*clusterSize)
-	r.has = detectFeatures(t, r.ports[1])
-	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
 
 	all := steps
 	options := pgserver.Options{}
@@ -104,11 +91,10 @@ func newRun(t *testing.T, archived bool) *run {
 	}
 
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {
-		return !r.selected.MatchString(s.name) || (s.needsAdvance && !r.has.advance) ||
-			(s.mistake && !r.has.existingCluster) || (s.optional && r.short() && r.selected.String() == "")
+		return !r.selected.MatchString(s.name) || (s.optional && r.short() && r.selected.String() == "")
 	})
 	if len(r.deck) == 0 {
-		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names",
+		t.Fatalf("no step matches %q; steps_test.go and steps_archive_test.go list the names",
 			r.selected)
 	}
 
@@ -142,28 +128,4 @@ func choosePorts(t *testing.T, n int) (chosen []int) {
 	}
 
 	return chosen
-}
-
-func detectFeatures(t *testing.T, port int) features {
-	s, err := seqdserver.Start(seqdserver.Options{
-		Listen: fmt.Sprint("127.0.0.1:", port),
-		Args:   []string{"--cluster-listen", "off"},
-	})
-
-	must.OK(t, err)
-	defer s.Close()
-
-	conn := sqltest.Connect(t, s.DSN())
-	accepts := func(sql string) bool {
-		err := conn.TryExec(sql)
-		return err == nil
-	}
-
-	return features{
-		optionSyntax:    accepts("CREATE SEQUENCE probe WITH (audit = blocks)"),
-		suspension:      accepts("SELECT * FROM seqd.suspended_sequences"),
-		recoverDryRun:   strings.Contains(seqdserver.RunForTest(t, "cluster", "recover", "--help"), "--dry-run"),
-		advance:         strings.Contains(seqdserver.RunForTest(t, "--help"), "\n  advance "),
-		existingCluster: strings.Contains(seqdserver.RunForTest(t, "serve", "--help"), "--existing-cluster"),
-	}
 }

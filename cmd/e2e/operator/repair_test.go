@@ -31,7 +31,7 @@ func (w *world) resume(about subject, bySkip bool) {
 	highest := l.highest()
 	function := "seqd.resume"
 	skip := ""
-	if !w.has.suspension || (about.kind.keyed && w.oneIn(4)) {
+	if about.kind.keyed && w.oneIn(4) {
 		function = "seqd.resume_keys"
 	}
 

@@ -35,7 +35,7 @@ func (w *world) optionChange(k *kind) string {
 
 	label := pick(w, labels)
 	switch {
-	case !w.has.optionSyntax || w.oneIn(3):
+	case w.oneIn(3):
 		return k.setLabel(label)
 	case label == "":
 		names := pick(w, []string{"order, offline", "values", "audit"})

@@ -53,8 +53,8 @@ func (w *world) emptyNode() {
 	w.use(w.databases...)
 }
 
-// rejoin starts a node that has lost its data. If the cluster refuses it, as earlier releases do, the operator removes
-// it and starts it again.
+// rejoin starts a node that has lost its data. If the cluster refuses it, the operator removes it and
+// starts it again.
 func (w *world) rejoin(n *node) {
 	w.launch(n, w.clusterFlags(n)...)
 	if !w.awaitReady(n, timeout) {

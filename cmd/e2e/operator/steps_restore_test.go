@@ -51,10 +51,7 @@ func (w *world) recoverNode(meanwhile func(), flags ...string) *node {
 	w.loseDisks(w.others(n)...)
 
 	words := append([]string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}, flags...)
-	if w.has.recoverDryRun {
-		w.mustCommand(subject{}, append(words, "--dry-run")...)
-	}
-
+	w.mustCommand(subject{}, append(words, "--dry-run")...)
 	w.mustCommand(subject{}, words...)
 	w.expectSuspendedKeys()
 	return n

@@ -13,12 +13,9 @@ type step struct {
 	copies func(copyOptions) bool
 	// needsCluster is true if a world with a standalone server omits the step.
 	needsCluster bool
-	// needsAdvance is true if a binary without seqd advance omits the step.
-	needsAdvance bool
 	// optional is true if a short run omits the step, unless STEPS selects it.
 	optional bool
-	// mistake is true if a binary without --existing-cluster omits the step. Such steps come last, so that a seed makes
-	// the same choices in the other steps with every binary.
+	// mistake is true if the operator makes a mistake that seqd must catch. Such steps come last.
 	mistake bool
 }
 
@@ -50,10 +47,9 @@ var steps = []step{
 	{name: "restore", take: (*world).restore},
 	{name: "restore-sync", take: (*world).restoreAndSync},
 	{name: "recover", take: (*world).recoverAndSync},
-	{name: "restore-advance", take: func(w *world) { w.holdAndAdvance(w.restoreBackup) }, needsAdvance: true},
-	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) },
-		needsAdvance: true, optional: true},
-	{name: "advance-check", take: (*world).checkHealthyCluster, needsAdvance: true},
+	{name: "restore-advance", take: func(w *world) { w.holdAndAdvance(w.restoreBackup) }},
+	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) }, optional: true},
+	{name: "advance-check", take: (*world).checkHealthyCluster},
 
 	{name: "transfer-leader", take: (*world).transferLeader, needsCluster: true},
 	{name: "restart", take: func(w *world) { w.interrupt(w.stop) }},

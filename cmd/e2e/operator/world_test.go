@@ -73,8 +73,8 @@ func newWorld(t *testing.T, r *run, seed uint64) *world {
 	w.begin("start")
 	w.script.add(subject{}, "export PGHOST=127.0.0.1 PGUSER=postgres SEQD_SOCKET_DIR=off")
 	w.writeFile("roles.sql", "CREATE ROLE backup LOGIN;\n")
-	w.writeFile("migration.sql", migration(w.has))
-	w.writeFile("deploy.sql", createStatement.ReplaceAllString(migration(w.has), "$0 IF NOT EXISTS"))
+	w.writeFile("migration.sql", migration())
+	w.writeFile("deploy.sql", createStatement.ReplaceAllString(migration(), "$0 IF NOT EXISTS"))
 	home := &database{name: homeDatabase, lineages: map[*kind]*lineage{}}
 	w.databases = []*database{home}
 	w.startAnew(home)
