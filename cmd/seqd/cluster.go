@@ -100,7 +100,7 @@ func skipValues(ctx context.Context, node *peer.AdminClient, request peer.SkipRe
 	return printSkipped(out, reply)
 }
 
-// remove runs "seqd cluster remove". It sends the member's ID, because a leader of an earlier release knows no names.
+// remove runs "seqd cluster remove".
 func remove(ctx context.Context, node *peer.AdminClient, name string, out io.Writer) error {
 	before := members(ctx, node)
 	id, err := before.IDOf(name)
@@ -115,7 +115,7 @@ func remove(ctx context.Context, node *peer.AdminClient, name string, out io.Wri
 	return err
 }
 
-// transfer runs "seqd cluster transfer". Like remove, it sends the member's ID.
+// transfer runs "seqd cluster transfer".
 func transfer(ctx context.Context, node *peer.AdminClient, to string, out io.Writer) error {
 	before := members(ctx, node)
 	id, err := before.IDOf(before.IDAt(to))

@@ -24,7 +24,7 @@ var initdbOptions = []string{
 }
 
 // translateLocale gives a new cluster the locale that initdb chooses in the postgres image. It never fails, because
-// earlier releases started with any value of these variables.
+// LANG and the LC_ variables can be meant for other programs.
 func (t *translator) translateLocale() {
 	options := t.parseInitdbArgs()
 	if name := options["--encoding"]; name != "" && charset.Find(name) != charset.UTF8 {

@@ -61,7 +61,7 @@ func summary(p Plan) string {
 func TestTranslate(t *testing.T) {
 	const p = "POSTGRES_PASSWORD=p"
 	for _, c := range []testCase{
-		// Invocations of earlier releases.
+		// Invocations with seqd's own flags and variables.
 		{args: "--listen 0.0.0.0:5433 --allow-unauthenticated",
 			want: "seqd --listen 0.0.0.0:5433 --allow-unauthenticated"},
 		{env: "SEQD_LISTEN=:1 POSTGRES_PORT=tcp://x PGDATA=/x", args: "serve --max-connections=5",

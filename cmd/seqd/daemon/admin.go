@@ -202,7 +202,7 @@ func (w *adminServer) state() (s admin.State) {
 }
 
 // followers converts the leader's view of the other nodes for the metrics. A label must be unique, so members with the
-// same name, which a leader of an earlier release can have added, are shown with their IDs.
+// same name, which the stored membership of an old cluster can hold, are shown with their IDs.
 func followers(all []node.Follower) (list []admin.Follower) {
 	for _, f := range all {
 		name := peer.NameOf(f.ID)

@@ -26,7 +26,7 @@ func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*c
 		return nil, err
 	}
 
-	// Only warn, because earlier releases accepted a key file that other users can read.
+	// Only warn, because a node that does not start can cost the cluster its quorum.
 	if err := certs.Private(files.ClusterKey); err != nil {
 		logger.Warn("the --cluster-key file is accessible to other users; anyone who can read it has full control of the cluster", "error", err)
 	}
