@@ -53,8 +53,8 @@ func splitDefault(help string) (rest, value string) {
 // precedence explains the three ways to set a flag.
 const precedence = "A flag can also be set by an environment variable (--data-dir is SEQD_DATA_DIR) or by a key in the " +
 	"YAML or JSON file that --config names. The command line overrides the environment, which overrides the file. If the name of a " +
-	"flag's variable includes the command, as in SEQD_RESTORE_DRY_RUN, the command reads neither the shorter variable nor the key. " +
-	"It fails if such a setting, for example SEQD_DRY_RUN, asks it to do less."
+	"flag's variable includes the command, as in SEQD_RESTORE_DRY_RUN, the command reads neither the shorter " +
+	"variable nor the key. It fails if such a setting, for example SEQD_DRY_RUN, asks it to do less."
 
 // exitStatuses describes each exit status. The index is the status.
 var exitStatuses = []string{

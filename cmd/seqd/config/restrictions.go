@@ -52,8 +52,8 @@ func rejectIgnoredRestrictions(ctx *kong.Context, f *file) error {
 
 		source, value := sharedSetting(r.setting, f)
 		if value != "" && (r.harmless == nil || !r.harmless(value)) {
-			return fmt.Errorf("seqd %s does not read %s, so nothing was done; to apply it, pass --%s or set %s, and otherwise remove it",
-				ctx.Selected().Path(), source, r.flag, ownVariable(flags[i]))
+			return fmt.Errorf("this command does not read %s, so nothing was done; to apply it, pass --%s or set %s, and otherwise remove it",
+				source, r.flag, ownVariable(flags[i]))
 		}
 	}
 

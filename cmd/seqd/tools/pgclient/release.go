@@ -2,7 +2,7 @@ package pgclient
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"strings"
 )
 
@@ -13,8 +13,7 @@ func (c *Conn) CheckRelease(ctx context.Context) error {
 		return err
 	}
 	if version == "" || strings.HasPrefix(version, "0.") {
-		return fmt.Errorf("%s runs a release of seqd before 1.0.0, which this command does not support; upgrade the server",
-			Where(c))
+		return errors.New("this command does not support a seqd server before release 1.0.0; upgrade the server")
 	}
 
 	return nil

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Format is the version of the file format that Write uses. Increment it whenever an older seqd would misread or reject a
-// file written by the new one. Version 2 adds Target.Role, and version 3 adds Point.Insert.
+// Format is the version of the file format that Write uses. Increment it whenever an older seqd would misread or
+// reject a file written by the new one. Version 2 adds Target.Role, and version 3 adds Point.Insert.
 const Format = 3
 
 // Run holds the results of one benchmark run, in which every server is measured with the same workloads over
