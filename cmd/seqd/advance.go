@@ -9,7 +9,6 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/advance"
-	"seqd/server/textfile"
 )
 
 // advanceWaits holds the durations of seqd advance. The timeout exceeds that of a statement in seqd, whose error says
@@ -63,7 +62,7 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 		return &advance.Report{Error: err.Error()}
 	}
 
-	file, err := advance.Parse(textfile.Decode(text))
+	file, err := advance.Parse(text)
 	if err != nil {
 		return &advance.Report{Error: c.File + ": " + err.Error()}
 	}

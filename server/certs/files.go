@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"seqd/server/textfile"
+	"seqd/protocol/textfile"
 )
 
 // LoadPair loads a certificate, followed by any intermediate certificates, and its private key. Its errors name the
@@ -122,13 +122,18 @@ func readPEMFile(name string) (*pemFile, error) {
 		return nil, unreadable(name, err)
 	}
 
-	f := &pemFile{name: name, text: textfile.Decode(content)}
+	text, err := textfile.DecodeShared(content)
+	if err != nil {
+		return nil, notPEM(name, content, err.Error()+"; ")
+	}
+
+	f := &pemFile{name: name, text: text}
 	for block, rest := pem.Decode(f.text); block != nil; block, rest = pem.Decode(rest) {
 		f.blocks = append(f.blocks, block)
 	}
 
 	if len(f.blocks) == 0 {
-		return nil, notPEM(name, content)
+		return nil, notPEM(name, content, damage(string(text)))
 	}
 
 	return f, nil
@@ -232,8 +237,8 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 }
 
 // notPEM returns the error for a file that is not in PEM format. If it recognizes the actual format, the error
-// explains how to convert it.
-func notPEM(name string, content []byte) error {
+// explains how to convert it. Otherwise it includes cause, which has the form of a result of damage.
+func notPEM(name string, content []byte, cause string) error {
 	if certificates, err := x509.ParseCertificates(content); err == nil && len(certificates) > 0 {
 		return fmt.Errorf("%s is a certificate in DER format; convert it to PEM with: openssl x509 -inform der -in %s -out NEW", name, name)
 	}
@@ -257,7 +262,7 @@ func notPEM(name string, content []byte) error {
 	}
 
 	return fmt.Errorf("no certificate or key in %s: %sexpected PEM format, with a line such as -----BEGIN CERTIFICATE-----",
-		name, damage(string(textfile.Decode(content))))
+		name, cause)
 }
 
 // damage describes how text that was meant to be PEM was damaged, in a form that can precede another clause. It

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-
-	"seqd/server/textfile"
 )
 
 // Mapping is one line of pg_ident.conf. In the map called Name, it allows the operating system user System to log
@@ -33,7 +31,7 @@ type Mappings struct {
 // ParseMappings reads and parses a pg_ident.conf file.
 func ParseMappings(name string, read ReadFile) *Mappings {
 	f := &Mappings{}
-	content, err := read(name)
+	content, err := read.text(name)
 	if err != nil {
 		f.Errors = []LineError{{
 			File:    name,
@@ -43,7 +41,7 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 	}
 
 	z := tokenizer{read: read}
-	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
+	for _, l := range z.tokenize(name, string(content)) {
 		f.Warnings = append(f.Warnings, l.warnings()...)
 		m, message := parseMapping(l)
 		if message != "" {

@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"seqd/server/textfile"
 )
 
 // expand returns the lines that l stands for. For the directives include, include_if_exists and include_dir, these
@@ -59,7 +57,7 @@ func (z *tokenizer) includeLines(l line, path string, optional bool) []line {
 		return l.failed(`could not open file "%s": maximum nesting depth exceeded`, path)
 	}
 
-	content, err := z.read(path)
+	content, err := z.read.text(path)
 	switch {
 	case optional && errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -69,7 +67,7 @@ func (z *tokenizer) includeLines(l line, path string, optional bool) []line {
 
 	z.depth++
 	defer func() { z.depth-- }()
-	return z.tokenize(path, string(textfile.Decode(content)))
+	return z.tokenize(path, string(content))
 }
 
 // failed returns a list that consists of l with the given error.

@@ -5,8 +5,6 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
-
-	"seqd/server/textfile"
 )
 
 // Type is the connection type that a rule applies to, as written in the rule's first field.
@@ -121,7 +119,7 @@ type Rules struct {
 // reported. The last argument specifies whether the server offers TLS.
 func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	f := &Rules{}
-	content, err := read(name)
+	content, err := read.text(name)
 	if err != nil {
 		f.Errors = []LineError{{
 			File:    name,
@@ -131,7 +129,7 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	}
 
 	z := tokenizer{read: read}
-	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
+	for _, l := range z.tokenize(name, string(content)) {
 		f.add(l, tls)
 	}
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"seqd/protocol/phrase"
-	"seqd/server/textfile"
+	"seqd/protocol/textfile"
 )
 
 // Limits on the contents of a configuration file.
@@ -20,6 +20,15 @@ const (
 
 // ReadFile is a function that returns the contents of a file, such as os.ReadFile.
 type ReadFile func(name string) ([]byte, error)
+
+// text returns the text of a file in UTF-8.
+func (read ReadFile) text(name string) ([]byte, error) {
+	content, err := read(name)
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(content)
+}
 
 // Token is one word in a configuration file. A quoted token is never a keyword.
 type Token struct {
@@ -139,7 +148,7 @@ func (z *tokenizer) include(from, name string) ([]Token, string) {
 		return nil, fmt.Sprintf("could not open file %q: maximum nesting depth exceeded", path)
 	}
 
-	content, err := z.read(path)
+	content, err := z.read.text(path)
 	if err != nil {
 		return nil, fmt.Sprintf(`could not open secondary authentication file "@%s" as "%s": %s`,
 			name, path, reason(err))
@@ -149,7 +158,7 @@ func (z *tokenizer) include(from, name string) ([]Token, string) {
 	defer func() { z.depth-- }()
 
 	var tokens []Token
-	for _, l := range z.tokenize(path, string(textfile.Decode(content))) {
+	for _, l := range z.tokenize(path, string(content)) {
 		if l.err != "" {
 			return nil, l.err
 		}

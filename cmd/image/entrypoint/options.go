@@ -3,7 +3,6 @@ package entrypoint
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
@@ -162,7 +161,7 @@ var configLine = regexp.MustCompile(`^\s*(?:([\w.]+)(?:\s*=\s*|\s+)(?:'((?:[^'\\
 
 // readConfigFile returns the parameters in a postgresql.conf.
 func (t *translator) readConfigFile(file string) (list []settings.Parameter, err error) {
-	content, err := fs.ReadFile(t.Files, relative(file))
+	content, err := t.readFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("config_file: %w", err)
 	}

@@ -22,6 +22,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/protocol/textfile"
 	"seqd/server/session/settings"
 )
 
@@ -212,12 +213,27 @@ func (t *translator) variable(name string) (string, error) {
 		return "", fmt.Errorf("both %s and %[1]s_FILE are set; remove one of them", name)
 	}
 
-	content, err := fs.ReadFile(t.Files, relative(file))
+	content, err := t.readFile(file)
 	if err != nil {
-		return "", fmt.Errorf("%s_FILE: cannot read %s: %w", name, file, cmp.Or(errors.Unwrap(err), err))
+		return "", fmt.Errorf("%s_FILE: %w", name, err)
 	}
 
 	return strings.TrimRight(string(content), "\r\n"), nil
+}
+
+// readFile returns the text of a file in UTF-8.
+func (t *translator) readFile(name string) ([]byte, error) {
+	content, err := fs.ReadFile(t.Files, relative(name))
+	if err == nil {
+		content, err = textfile.Decode(content)
+	} else {
+		err = cmp.Or(errors.Unwrap(err), err) // The path in the error is relative.
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", name, err)
+	}
+
+	return content, nil
 }
 
 // translateNames handles the variables that name the superuser and the database.

@@ -4,6 +4,7 @@
 package shell
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 	"golang.org/x/term"
 	"mvdan.cc/sh/v3/interp"
 	"mvdan.cc/sh/v3/syntax"
+
+	"seqd/protocol/textfile"
 )
 
 // stopTimeout is how long a program can take to exit after the shell is interrupted. It is longer than seqd needs
@@ -65,12 +68,11 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 			args = args[1:]
 		}
 	case len(args) > 0:
-		file, err := os.Open(args[0])
+		text, err := textfile.ReadFile(args[0])
 		if err != nil {
 			return err
 		}
-		defer file.Close()
-		source = file
+		source = bytes.NewReader(text)
 		name = args[0]
 		args = args[1:]
 	case stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())):

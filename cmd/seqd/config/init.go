@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"seqd/engine/locale"
-	"seqd/server/textfile"
+	"seqd/protocol/textfile"
 )
 
 // PasswordVariable is the environment variable that holds the superuser's password. It has no flag, because other
@@ -82,8 +82,13 @@ func (f *InitFlags) readPassword() error {
 		return fmt.Errorf("--password-file: %w", err)
 	}
 
-	password := strings.TrimRight(string(textfile.Decode(content)), "\r\n")
-	if password == "" || len(content) > maxPassword || strings.ContainsAny(password, "\x00\n") {
+	text, err := textfile.Decode(content)
+	if err != nil && len(content) <= maxPassword { // The limit may have split a character.
+		return fmt.Errorf("--password-file %s: %w", f.PasswordFile, err)
+	}
+
+	password := strings.TrimRight(string(text), "\r\n")
+	if password == "" || len(content) > maxPassword || strings.Contains(password, "\n") {
 		return fmt.Errorf("--password-file %s: the file must contain the password as a single line of 1 to %d bytes",
 			f.PasswordFile, maxPassword)
 	}

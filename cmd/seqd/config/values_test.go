@@ -39,7 +39,6 @@ func TestEquivalentFiles(t *testing.T) {
 		"lines of Windows":  strings.ReplaceAll(plain, "\n", "\r\n"),
 		"byte order mark":   "\ufeff" + plain,
 		"UTF-16":            "\xff\xfe" + wide.String(),
-		"code page 1252":    strings.ReplaceAll(plain, "ü", "\xfc"),
 		"blank after comma": strings.ReplaceAll(plain, ",", ", "),
 		"list":              strings.ReplaceAll(plain, "a:5533,b:5533", "\n  - a:5533\n  - b:5533"),
 		"list in a line":    strings.ReplaceAll(plain, "a:5533,b:5533", `[a:5533, "b:5533"]`),
@@ -63,6 +62,11 @@ func TestEquivalentFiles(t *testing.T) {
 		if name == "JSON" && s.DataDir != "/srv/😀" {
 			t.Errorf("%s: data in %s", name, s.DataDir)
 		}
+	}
+
+	_, err := withFile(t, strings.ReplaceAll(plain, "ü", "\xfc"))
+	if err == nil || !strings.Contains(err.Error(), "line 1: the text is not UTF-8") {
+		t.Errorf("Latin-1: got %v", err)
 	}
 }
 

@@ -8,8 +8,10 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"seqd/protocol/phrase"
+	"seqd/protocol/textfile"
 )
 
 // statement is a piece of a script: SQL text, a backslash command, or both.
@@ -27,15 +29,28 @@ type statement struct {
 
 // scanner splits a script into statements as psql does. It holds one statement in memory at a time.
 type scanner struct {
-	in   *bufio.Reader
-	rest string // Unread part of the current line.
+	file *textfile.Reader
+	in   *bufio.Reader // Reads from file.
+	rest string        // Unread part of the current line.
 	line int
 	// backslashes is true if ordinary string constants have backslash escapes (standard_conforming_strings = off).
 	backslashes bool
+	// hasEncoding is true once the script has declared an encoding, or the session has another one than UTF-8.
+	hasEncoding bool
 	half        half // The half of a migration in which the unread text begins.
 }
 
-func newScanner(r io.Reader) *scanner { return &scanner{in: bufio.NewReaderSize(r, 64<<10)} }
+func newScanner(r io.Reader) *scanner {
+	file := textfile.NewReader(r)
+	return &scanner{file: file, in: bufio.NewReaderSize(file, 64<<10)}
+}
+
+// setsEncoding matches the line with which pg_dump declares the encoding of its output.
+var setsEncoding = regexp.MustCompile(`(?i)^\s*set\s+client_encoding\b`)
+
+// errConverted is returned for UTF-16 that was made from another encoding. PowerShell reads a program's output in the
+// console's code page, so even a dump in UTF-8 arrives with wrong characters, which cannot be told from right ones.
+var errConverted = errors.New("the script is UTF-16 but has another client_encoding, so its non-ASCII characters may be garbled, as by PowerShell's > operator; write it with pg_dump -f instead, or if they are correct, save it as UTF-8 with client_encoding UTF8")
 
 // readLine returns the next line with its line ending, or io.EOF.
 func (s *scanner) readLine() (string, error) {
@@ -45,8 +60,16 @@ func (s *scanner) readLine() (string, error) {
 	}
 
 	s.line++
-	if s.line == 1 {
-		line = strings.TrimPrefix(line, "\ufeff")
+	if !s.file.IsUTF16() {
+		return line, nil
+	}
+	if err := s.file.Check(line); err != nil {
+		return "", err
+	}
+
+	s.hasEncoding = s.hasEncoding || setsEncoding.MatchString(line)
+	if s.hasEncoding && utf8.RuneCountInString(line) < len(line) {
+		return "", errConverted
 	}
 
 	return line, nil
@@ -64,7 +87,7 @@ type lexer struct {
 	head, last  string // The first four words and the most recent word, in lower case.
 }
 
-var errNotText = errors.New("the file contains a zero byte; it must be plain SQL text, not UTF-16 or a pg_dump archive")
+var errArchive = errors.New("the file is a pg_dump archive, not SQL text; convert it with pg_restore -f")
 
 // errLineEnds is returned if a comment or the rows of a COPY would otherwise include the rest of the script.
 var errLineEnds = errors.New("the line endings of the script are not supported here; convert them to LF or CRLF")
@@ -95,8 +118,11 @@ func (s *scanner) next() (statement, error) {
 				return l.result(), nil
 			case err != nil:
 				return statement{}, err
-			case strings.Contains(s.rest, "\x00"):
-				return statement{}, errNotText
+			case s.line == 1 && strings.HasPrefix(s.rest, "PGDMP"):
+				return statement{}, errArchive
+			}
+			if err := s.file.Check(s.rest); err != nil {
+				return statement{}, err
 			}
 
 			continue

@@ -1,11 +1,14 @@
 package sqlscript
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf16"
 
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
@@ -63,12 +66,52 @@ func TestScanner(t *testing.T) {
 }
 
 func TestScannerRejects(t *testing.T) {
-	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00", "\xfe\xff\x00-\x00-",
+	for _, script := range []string{"/* a;", "a\x00;\x00", "\xff\xfea\x00;", "PGDMP\x01",
 		"-- x\u2028a;", "-- x\f-- y\f\f a", "copy t from stdin;\r1\r\\.\ra;"} {
 		if _, err := newScanner(strings.NewReader(script)).next(); err == nil || err == io.EOF {
 			t.Errorf("%q: got %v, want an error", script, err)
 		}
 	}
+}
+
+// TestUTF16 checks that UTF-16 is read like UTF-8, unless a redirection may have garbled its characters.
+func TestUTF16(t *testing.T) {
+	const header = "SET client_encoding = 'UTF8';\r\n"
+
+	for script, want := range map[string]error{
+		"select 'für';\r\ncopy t from stdin;\r\n😀\r\n": io.EOF,
+		"update t\nset names = 'für';":                 io.EOF,
+		header + "select 'a';":                         io.EOF,
+		header + "select 'f├╝r';":                      errConverted,
+		header + "copy t from stdin;\r\nf├╝r\r\n":      errConverted,
+		"set client_encoding to latin1; select 'für';": errConverted,
+	} {
+		wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+script)))
+		got, err := readAll(bytes.NewReader(wide))
+		plain, _ := readAll(strings.NewReader(script))
+		if err != want || (err == io.EOF && got != plain) {
+			t.Errorf("%q: got %q and %v, want %q and %v", script, got, err, plain, want)
+		}
+	}
+
+	const latin1 = "set client_encoding to latin1;select 'f\xfcr';"
+	if got, err := readAll(strings.NewReader(latin1)); got != latin1 || err != io.EOF {
+		t.Errorf("got %q and %v, want the bytes of the script", got, err)
+	}
+}
+
+// readAll returns the statements and rows of a script, and the error that ends them.
+func readAll(r io.Reader) (text string, err error) {
+	for s := newScanner(r); err == nil; {
+		var st statement
+		var rows []byte
+		if st, err = s.next(); st.copyIn {
+			rows, err = io.ReadAll(&copyData{script: s})
+		}
+		text += st.sql + string(rows)
+	}
+
+	return text, err
 }
 
 func TestHiddenStatementsAreRejected(t *testing.T) {

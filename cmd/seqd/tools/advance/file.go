@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/cmd/seqd/tools/yamlfile"
 	"seqd/protocol/connstring"
+	"seqd/protocol/textfile"
 	"seqd/server/sql/parser"
 )
 
@@ -66,8 +67,13 @@ var mistakes = []yamlfile.Mistake{{
 	Advice: `check the indentation. If a query has special characters, write "|" after the colon and the query on the next line`,
 }}
 
-// Parse parses a file, which is YAML or JSON in UTF-8.
-func Parse(text []byte) (*File, error) {
+// Parse parses a file, which is YAML or JSON.
+func Parse(content []byte) (*File, error) {
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+
 	root, err := yamlfile.Parse(text, mistakes...)
 	if err != nil {
 		return nil, errors.New(pgsql.Printable(err.Error()))
