@@ -3,9 +3,9 @@ package testserver
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -15,26 +15,8 @@ import (
 
 // This file finds the reasons why a run proves less than it seems. Each is one line, with its remedy.
 
-var (
-	// skippedLine matches the server's summary of a dump, unless it has only skipped the owners and privileges of roles
-	// that do not exist. No test can depend on those, and nearly every dump has them.
-	skippedLine = regexp.MustCompile(
-		`msg="skipped parts of a restored dump".* (?:on_missing_objects|rows|statements|column_types|table_kinds|` +
-			`defaults\w*|encodings|views|generated_\w+|triggers_and_rules|row_checks|collations)=`)
-	// scriptMessage matches a warning that a script has received. The submatch is the quoted text.
-	scriptMessage = regexp.MustCompile(`msg="message from initialization script".* message=("(?:\\.|[^"\\])*")`)
-	// skipCause matches the text of a warning about something that was skipped. The submatch is the cause.
-	skipCause = regexp.MustCompile(`^(.+?): (?:the affected|the database is|statements that|views that|columns of)`)
-	// downLine and nestedLine match the warnings about migrations that are not meant for --init. The submatch says where.
-	downLine   = regexp.MustCompile(`msg="initialization script runs the down half of a migration" (file=.*) hint=`)
-	nestedLine = regexp.MustCompile(`msg="ignoring the initialization scripts in subdirectories" (directory=.*) hint=`)
-)
-
-const (
-	scriptFailed = `msg="initialization script continues after an error`
-	// recreatedDefault is the server's message if a client drops the database "postgres" from a session in it.
-	recreatedDefault = `msg="a client tried to recreate the default database"`
-)
+// skipCause matches the text of a warning about something that was skipped. The submatch is the cause.
+var skipCause = regexp.MustCompile(`^(.+?): (?:the affected|the database is|statements that|views that|columns of)`)
 
 // scriptLog collects what the server log says about the scripts of --init.
 type scriptLog struct {
@@ -44,21 +26,35 @@ type scriptLog struct {
 	nested     []string // The directories that have scripts only in subdirectories.
 }
 
-// read examines a line that the server has logged before it became ready.
-func (s *scriptLog) read(line string) {
-	s.hasSkipped = s.hasSkipped || skippedLine.MatchString(line) || strings.Contains(line, scriptFailed)
-	if m := scriptMessage.FindStringSubmatch(line); m != nil {
-		text, _ := strconv.Unquote(m[1])
-		if cause := skipCause.FindStringSubmatch(text); cause != nil && !slices.Contains(s.causes, cause[1]) {
-			s.causes = append(s.causes, cause[1])
+// read examines a record that the server has logged before it became ready.
+func (s *scriptLog) read(r slog.Record) {
+	var message string
+	var rest slog.Record // The attributes that say where or what.
+	for a := range r.Attrs {
+		if a.Key == "message" {
+			message = a.Value.String()
+		}
+
+		// No test can depend on the owners and privileges of roles that do not exist, and nearly every dump has them.
+		if !slices.Contains([]string{"hint", "pid", "database", "on_missing_roles"}, a.Key) {
+			rest.AddAttrs(a)
 		}
 	}
 
-	if m := downLine.FindStringSubmatch(line); m != nil {
-		s.down = append(s.down, m[1])
-	}
-	if m := nestedLine.FindStringSubmatch(line); m != nil {
-		s.nested = append(s.nested, m[1])
+	where := strings.TrimPrefix(asText(rest), `level=INFO msg="" `)
+	switch r.Message {
+	case "skipped parts of a restored dump":
+		s.hasSkipped = s.hasSkipped || rest.NumAttrs() > 0
+	case "initialization script continues after an error, because it turned ON_ERROR_STOP off":
+		s.hasSkipped = true
+	case "message from initialization script":
+		if cause := skipCause.FindStringSubmatch(message); cause != nil && !slices.Contains(s.causes, cause[1]) {
+			s.causes = append(s.causes, cause[1])
+		}
+	case "initialization script runs the down half of a migration":
+		s.down = append(s.down, where)
+	case "ignoring the initialization scripts in subdirectories":
+		s.nested = append(s.nested, where)
 	}
 }
 

@@ -1,11 +1,14 @@
 package testserver
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"seqd/protocol/textfile"
 )
 
 // dotenvNames lists the files from which the common libraries load an application's variables in a test.
@@ -24,57 +27,73 @@ type dotenv struct {
 	lenient []variable
 }
 
-// These patterns match an assignment. Their submatches are the name, and the value in one of its three forms.
-var (
-	strictAssignment = regexp.MustCompile(
-		`(?m)^\x{FEFF}?[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|(.*?)(?:[ \t]+#.*)?\r?$)`)
-	lenientAssignment = regexp.MustCompile(`(?m)^[\x{FEFF}\pZ\t]*(?:export[ \t]+)?([\w.-]+)(?:\s*=|:\n?[ \t])` +
-		`(?:\s*(?:"((?:\\"|[^"])*)"|'((?:\\'|[^'])*)')[ \t]*(?:#.*)?|` +
-		`(.*?)(?:[ \t]+#.*|#[^@=\n]*)?)$`) // A # that is followed by @ or = may be part of a password.
-)
+// assignment matches an assignment in the syntax of npm's dotenv, which includes that of the other libraries.
+var assignment = regexp.MustCompile(`(?m)^([\pZ\p{Cf}\t]*)(?:export[ \t]+)?([\w.-]+)(\s*=|:\n?[ \t])(?:` +
+	`\s*(?:"((?:\\"|[^"])*)"|'((?:\\'|[^'])*)')[ \t]*(?:#.*)?|` + // A quoted value can have several lines.
+	`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)').*|` +
+	`(.*?)(#[^@=\n]*?)??(?:[ \t]+#.*)?)$`) // A # that is followed by @ or = may be part of a password.
 
 var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // readDotenv returns the variables in the files of a directory. If the strict reading finds none, it also searches the
 // parents up to the root of the repository, as some of the libraries do.
-func readDotenv(dir string) (d dotenv) {
+func readDotenv(dir string) (d dotenv, err error) {
 	for _, name := range dotenvNames {
-		d.read(filepath.Join(dir, name))
+		if err := d.read(filepath.Join(dir, name)); err != nil {
+			return d, err
+		}
 	}
 
-	_, err := os.Stat(filepath.Join(dir, ".git"))
+	_, err = os.Stat(filepath.Join(dir, ".git"))
 	isRoot := err == nil || filepath.Dir(dir) == dir
 	if d.strict != nil || isRoot {
-		return d
+		return d, nil
 	}
 
-	parent := readDotenv(filepath.Dir(dir))
+	parent, err := readDotenv(filepath.Dir(dir))
 	overridden := map[string]bool{}
 	for _, v := range d.lenient {
 		overridden[v.name] = true
 	}
 
 	inherited := slices.DeleteFunc(parent.lenient, func(v variable) bool { return overridden[v.name] })
-	return dotenv{strict: parent.strict, lenient: append(d.lenient, inherited...)}
+	return dotenv{strict: parent.strict, lenient: append(d.lenient, inherited...)}, err
 }
 
 // read adds the variables of a file, if it exists.
-func (d *dotenv) read(path string) {
+func (d *dotenv) read(path string) error {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxDotenv {
-		return
+		return nil
 	}
 
 	content, _ := os.ReadFile(path) // If this process cannot read the file, the command cannot either.
-	text := string(content)
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
 
-	d.strict = append(d.strict, findVariables(strictAssignment, text, path)...)
-	d.lenient = append(d.lenient, findVariables(lenientAssignment, toLineFeeds.Replace(text), path)...)
+	for line := range strings.SplitSeq(string(text), "\n") {
+		d.strict = append(d.strict, findVariables(strings.TrimSuffix(line, "\r"), path, true)...)
+	}
+
+	d.lenient = append(d.lenient, findVariables(toLineFeeds.Replace(string(text)), path, false)...)
+	return nil
 }
 
-func findVariables(assignment *regexp.Regexp, text, path string) (variables []variable) {
+// findVariables returns the assignments in a text. If strict is set, it omits the forms that only some libraries read,
+// and only a # after a space starts a comment.
+func findVariables(text, path string, strict bool) (variables []variable) {
 	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
-		value := strings.TrimSpace(m[2] + m[3] + m[4])
-		variables = append(variables, variable{name: m[1], value: value, file: path})
+		indent, name, separator, value, attachedComment := m[1], m[2], m[3], strings.Join(m[4:9], ""), m[9]
+		if strict {
+			// A byte order mark remains inside a file that was joined from two.
+			if strings.Trim(indent+separator, " \t\ufeff") != "=" || strings.ContainsAny(name, ".-") {
+				continue
+			}
+			value += attachedComment
+		}
+
+		variables = append(variables, variable{name: name, value: strings.TrimSpace(value), file: path})
 	}
 
 	return variables

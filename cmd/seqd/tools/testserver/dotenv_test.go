@@ -12,21 +12,35 @@ import (
 
 func TestReadDotenv(t *testing.T) {
 	root := t.TempDir()
-	text := "\uFEFFA=1\r\n# B=2\nexport C = \"x # y\" # comment\nD='z'\nE=a#b # comment\nF=\n"
+	text := "\uFEFFA=1\r\n# B=2\nexport C = \"x # y\" # comment\nD='z'\nE=a#b # comment\nF=\n\uFEFFG='g';"
 	must.OK(t, os.WriteFile(filepath.Join(root, ".env"), []byte(text), 0o600))
 	must.OK(t, os.MkdirAll(filepath.Join(root, "tests", ".env"), 0o700)) // A virtual environment of Python.
 	must.OK(t, os.MkdirAll(filepath.Join(root, "other", ".git"), 0o700))
 
 	var got []string
-	for _, v := range readDotenv(filepath.Join(root, "tests")).strict {
+	for _, v := range mustRead(t, filepath.Join(root, "tests")).strict {
 		got = append(got, v.name+"="+v.value)
 	}
 
-	if want := []string{"A=1", "C=x # y", "D=z", "E=a#b", "F="}; !slices.Equal(got, want) {
+	if want := []string{"A=1", "C=x # y", "D=z", "E=a#b", "F=", "G=g"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := readDotenv(filepath.Join(root, "other")).strict; got != nil {
+	if got := mustRead(t, filepath.Join(root, "other")).strict; got != nil {
 		t.Errorf("the search has left the repository, and found %q", got)
+	}
+}
+
+func TestDotenvEncodings(t *testing.T) {
+	if got := filesWith(t, "", "\xff\xfeA\x00=\x00\xfc\x00").strict; len(got) != 1 || got[0].value != "ü" {
+		t.Errorf("UTF-16: got %q", got)
+	}
+
+	for _, text := range []string{"A=\xfc", "A\x00=\x001\x00"} {
+		root := t.TempDir()
+		must.OK(t, os.WriteFile(root+"/.env", []byte(text), 0o600))
+		if _, err := readDotenv(root + "/tests"); err == nil || !strings.HasPrefix(err.Error(), root+"/.env: line 1: ") {
+			t.Errorf("%q: got %v, want an error that names the file", text, err)
+		}
 	}
 }
 
@@ -110,7 +124,13 @@ func filesWith(t *testing.T, parent, text string) dotenv {
 	must.OK(t, os.WriteFile(root+"/.env", []byte(parent), 0o600))
 	must.OK(t, os.WriteFile(root+"/tests/.env", []byte(text), 0o600))
 
-	return readDotenv(root + "/tests")
+	return mustRead(t, root+"/tests")
+}
+
+func mustRead(t *testing.T, dir string) dotenv {
+	files, err := readDotenv(dir)
+	must.OK(t, err)
+	return files
 }
 
 // redirect returns the variables that seqd run sets, and those about which it warns.

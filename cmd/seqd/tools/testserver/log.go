@@ -1,8 +1,12 @@
 package testserver
 
 import (
+	"bytes"
+	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
@@ -45,9 +49,6 @@ func requestedMessages(set []string) (messages, warnings []string) {
 	return messages, warnings
 }
 
-// infoLine matches the start of a line at level INFO, up to its message.
-var infoLine = regexp.MustCompile(`^time=\S+ level=INFO msg="?`)
-
 // maxProblems is the number of lines that are kept for the report of a failure.
 const maxProblems = 400
 
@@ -72,29 +73,77 @@ func (l *serverLog) level() string {
 	return "warn"
 }
 
-// read handles the next line.
+// read handles the next line. The line that says that the server is ready, and a fatal error, are not records.
 func (l *serverLog) read(line string) {
-	if start := infoLine.FindString(line); start != "" {
-		begins := func(message string) bool { return strings.HasPrefix(line[len(start):], message) }
-		if slices.ContainsFunc(l.requested, begins) {
-			fmt.Fprintln(l.out, line)
-		}
-		return
+	r, isRecord := parseRecord(line)
+	if isRecord {
+		line = asText(r)
 	}
 
 	switch address := proc.ReadyAddress(line); {
+	case isRecord && r.Level == slog.LevelInfo:
+		if slices.ContainsFunc(l.requested, func(start string) bool { return strings.HasPrefix(r.Message, start) }) {
+			fmt.Fprintln(l.out, line)
+		}
 	case address != "" && !l.isReady:
 		l.isReady = true
 		l.ready <- started{address, l.scripts}
-	case strings.Contains(line, recreatedDefault):
+	case r.Message == "a client tried to recreate the default database":
 		l.recreated = true
 	default:
 		l.problems = append(l.problems[max(0, len(l.problems)+1-maxProblems):], line)
 		if !l.isReady {
-			l.scripts.read(line)
+			l.scripts.read(r)
 		}
 	}
 }
 
 // text returns the most recent warnings and errors.
 func (l *serverLog) text() string { return strings.Join(l.problems, "\n") }
+
+// parseRecord reads a line of slog.JSONHandler, which starts with the time, the level and the message.
+func parseRecord(line string) (r slog.Record, ok bool) {
+	attrs := parseObject([]byte(line))
+	if len(attrs) < 3 {
+		return r, false
+	}
+
+	r.Message = attrs[2].Value.String()
+	r.AddAttrs(attrs[3:]...)
+	return r, r.Time.UnmarshalText([]byte(attrs[0].Value.String())) == nil &&
+		r.Level.UnmarshalText([]byte(attrs[1].Value.String())) == nil
+}
+
+// parseObject returns the members of a JSON object in their order, which a map would lose. It returns nil for
+// any other text.
+func parseObject(text []byte) (attrs []slog.Attr) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if start, _ := d.Token(); start != json.Delim('{') {
+		return nil
+	}
+
+	for d.More() {
+		key, err := d.Token()
+		start := d.InputOffset()
+
+		var value any
+		if err != nil || d.Decode(&value) != nil {
+			return nil
+		}
+		if _, isGroup := value.(map[string]any); isGroup {
+			value = parseObject(bytes.TrimLeft(text[start:d.InputOffset()], ": "))
+		}
+
+		attrs = append(attrs, slog.Any(fmt.Sprint(key), value))
+	}
+
+	return attrs
+}
+
+// asText formats a record as --log-format=text does.
+func asText(r slog.Record) string {
+	var b strings.Builder
+	_ = slog.NewTextHandler(&b, nil).Handle(context.Background(), r) // A Builder cannot fail.
+	return strings.TrimSuffix(b.String(), "\n")
+}

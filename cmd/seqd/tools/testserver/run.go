@@ -57,7 +57,12 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 	}()
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
-	files := readDotenv(cmp.Or(dir, "."))
+	files, err := readDotenv(cmp.Or(dir, "."))
+	if err != nil {
+		fmt.Fprintf(errOut, "seqd: %v\nseqd: that file may lead to a real server, so %q was not run; fix or rename it\n", err, words[0])
+		return exitServerFailed
+	}
+
 	sources := newSources(os.Environ(), files.strict)
 	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
 

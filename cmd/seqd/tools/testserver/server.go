@@ -39,7 +39,7 @@ func startServer(flags, requested []string, out io.Writer) (*server, error) {
 	s := &server{log: &serverLog{requested: requested, out: out, ready: make(chan started, 1)}}
 	cmd := exec.Command(self, slices.Concat([]string{
 		"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
-		"--socket-dir=off", "--log-level=" + s.log.level(), proc.ParentFlag(),
+		"--socket-dir=off", "--log-format=json", "--log-level=" + s.log.level(), proc.ParentFlag(),
 	}, flags)...)
 
 	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
