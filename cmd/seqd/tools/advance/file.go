@@ -61,12 +61,6 @@ type query struct {
 	optional bool // whether the command has made the query up, and ignores its errors
 }
 
-// mistakes holds the advice for any other syntax error.
-var mistakes = []yamlfile.Mistake{{
-	Line:   regexp.MustCompile(`: `),
-	Advice: `check the indentation. If a query has special characters, write "|" after the colon and the query on the next line`,
-}}
-
 // Parse parses a file, which is YAML or JSON.
 func Parse(content []byte) (*File, error) {
 	text, err := textfile.Decode(content)
@@ -74,7 +68,7 @@ func Parse(content []byte) (*File, error) {
 		return nil, err
 	}
 
-	root, err := yamlfile.Parse(text, mistakes...)
+	root, err := yamlfile.Parse(text)
 	if err != nil {
 		return nil, errors.New(pgsql.Printable(err.Error()))
 	}

@@ -85,7 +85,7 @@ var invalidFiles = map[string]string{
 	head + "  c:":                  "line 5: expected a connection string",
 	head + "---\nrows: {}":         "second YAML document",
 	head + "sequences: [s]":        "line 5: expected indented lines",
-	head + "sequences:\n\ts":       "line 6: the line is indented with a tab",
+	head + "sequences:\n\ts":       "line 6 begins with a tab",
 
 	head + "sequences: {s: {queries: none}}":                                   `s needs "keys: none"`,
 	head + "sequences: {s: {keys: yes, queries: none}}":                        `s needs "keys: none"`,

@@ -4,6 +4,7 @@ package yamlfile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,11 +17,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"seqd/protocol/connstring"
+	"seqd/protocol/phrase"
 )
 
 // Parse returns the root of the only document in a text, which must be UTF-8. The result is nil if the document is
-// empty. The mistakes are those that only the caller's kind of file can have.
-func Parse(text []byte, mistakes ...Mistake) (*yaml.Node, error) {
+// empty.
+func Parse(text []byte) (*yaml.Node, error) {
 	if json.Valid(text) {
 		text = plainEscapes(text)
 	}
@@ -35,7 +37,7 @@ func Parse(text []byte, mistakes ...Mistake) (*yaml.Node, error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:
-			return nil, Explain(text, errors.New(strings.TrimPrefix(err.Error(), "yaml: ")), mistakes)
+			return nil, syntaxError(text, err)
 		case IsNull(document.Content[0]):
 		case !first:
 			return nil, ErrorAt(document.Content[0],
@@ -44,6 +46,29 @@ func Parse(text []byte, mistakes ...Mistake) (*yaml.Node, error) {
 			root = document.Content[0]
 		}
 	}
+}
+
+// syntaxError rewords the library's error, whose line can be before or after the cause.
+func syntaxError(text []byte, err error) error {
+	var line int
+	_, _ = fmt.Sscanf(err.Error(), "yaml: line %d:", &line) // Some errors have no line.
+
+	problem := strings.NewReplacer("yaml: line", "invalid YAML near line", "yaml:", "invalid YAML:").Replace(err.Error())
+	return errors.New(problem + cmp.Or(Invisible(text, line),
+		"; check the indentation, and put each value that has special characters in plain single quotes"))
+}
+
+// Invisible returns a clause to append to an error if a line has an invisible character or is indented with a tab, and
+// "" otherwise. It skips comments, and the lines before the given one.
+func Invisible(text []byte, from int) string {
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimLeft(strings.TrimRight(line, " \t\r"), " ")
+		if found := phrase.DescribeInvisible(line); found != "" && i+1 >= from && line[0] != '#' {
+			return fmt.Sprintf("; line %d %s, so remove that character, or replace it with an ordinary space", i+1, found)
+		}
+	}
+
+	return ""
 }
 
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)

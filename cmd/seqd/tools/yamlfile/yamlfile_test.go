@@ -54,12 +54,24 @@ func TestRead(t *testing.T) {
 
 		"x: {<<: 1}":             "line 1: expected the alias of a mapping after <<",
 		"x:\n  a: 1\n  a: 2":     `line 3: mapping key "a" already defined at line 2`,
-		"```yaml\nx: {}\n```":    "line 1: remove the lines with ```, which belong to Markdown",
 		"x: {[a]: 1}":            "line 1: expected a name before the colon",
-		"x:\n\ta: 1":             "line 2: the line is indented with a tab; YAML allows only spaces",
 		"x: {}\n---\n---\ny: {}": "line 4: a second YAML document starts here, after ---; put everything in one document",
 	} {
 		if got := entriesOfX(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestSyntaxErrors(t *testing.T) {
+	for text, want := range map[string]string{
+		"```yaml\nx: {}\n```":          "invalid YAML: found character that cannot start any token; check",
+		"x:\n\ta: 1":                   "near line 2: found character that cannot start any token; line 2 begins with a tab",
+		"x: 1\ny: “a: b”":              "near line 2: mapping values are not allowed in this context; check the indentation, and put each value that has special characters in plain single quotes",
+		"x: 1\n\x1a":                   "line 2 begins with an invisible character (U+001A)",
+		"x: a\u00a0b\ny: *\n# \u00a0c": "; check the indentation",
+	} {
+		if got := entriesOfX(text); !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
