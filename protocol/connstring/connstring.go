@@ -7,6 +7,7 @@ package connstring
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -21,6 +22,10 @@ import (
 var (
 	// urlParts splits a URL as libpq does: scheme, user information, hosts with database, and query.
 	urlParts = regexp.MustCompile(`(?s)^(postgres(?:ql)?://)([^@/]*@)?([^?]*)\??(.*)$`)
+	// verbatim matches a quoted value, the password of a URL, and a password that no other parameter is joined to.
+	// The submatch is the start of the URL.
+	verbatim = regexp.MustCompile(
+		`(?s)=\s*'(?:\\.|[^'\\])*'|^(\w+://[^:@/]*):[^@/]*@|password\s*=\s*[^\s=&]*=*(?:[\s&]|$)`)
 	// credentials matches the start of a password, or of a URL that may contain one.
 	credentials = regexp.MustCompile(`(?i)password\s*=|://`)
 	// doubtful matches the place in a name where a mistyped password could start.
@@ -58,14 +63,17 @@ func Reason(err error) string {
 	return "syntax error"
 }
 
-// Invisible returns a clause to append to an error if text has an invisible character, and "" otherwise. A no-break
-// space from a web page looks like a separator, but joins two parameters.
-func Invisible(text string) string {
-	found := phrase.DescribeInvisible(strings.Trim(text, " \t\r\n"))
-	if found == "" {
-		return ""
+// CheckInvisible returns an error if text has an invisible character outside quotes and passwords. A no-break space from
+// a web page looks like a separator, but joins two parameters, so that the second silently keeps its default.
+func CheckInvisible(text string) error {
+	for _, c := range verbatim.ReplaceAllString(text, "$1") {
+		if phrase.IsInvisible(c) && !strings.ContainsRune(" \t\n\v\f\r", c) {
+			return fmt.Errorf("it contains %s; remove that character, or replace it with an ordinary space. If it belongs to a value, quote that value, or percent-encode it in a URL",
+				phrase.CharacterName(c))
+		}
 	}
-	return "; the connection string " + found + ", so remove that character, or replace it with an ordinary space"
+
+	return nil
 }
 
 // HasCredentials reports whether the value of a parameter contains a password or a URL.

@@ -29,11 +29,11 @@ func DescribeInvisible(text string) string {
 		if IsInvisible(c) && !joins(previous, c) {
 			switch {
 			case i == 0:
-				return "begins with " + characterName(c)
+				return "begins with " + CharacterName(c)
 			case i+utf8.RuneLen(c) == len(text):
-				return "ends with " + characterName(c)
+				return "ends with " + CharacterName(c)
 			case c > unicode.MaxASCII && c != '\u3000': // U+3000 is the ordinary space of Chinese and Japanese.
-				return "contains " + characterName(c)
+				return "contains " + CharacterName(c)
 			}
 		}
 
@@ -60,7 +60,8 @@ func joins(previous, c rune) bool {
 		previous >= firstShaped && !unicode.In(previous, unicode.Latin, unicode.Han)
 }
 
-func characterName(c rune) string {
+// CharacterName returns a phrase such as "a space (U+0020)" for an invisible character.
+func CharacterName(c rune) string {
 	if name, ok := characterNames[c]; ok {
 		return fmt.Sprintf("%s (%U)", name, c)
 	}

@@ -114,7 +114,7 @@ func connect(ctx context.Context, p *conninfo.Params, application string, adjust
 	}
 
 	if err != nil {
-		text := pgsql.Printable(connectError(p.Show(host), timeout, err).Error()) + p.Invisible()
+		text := pgsql.Printable(connectError(p.Show(host), timeout, err).Error())
 		if HasCode(err, "3D000") { // invalid_catalog_name
 			return nil, NoDatabaseError(text)
 		}

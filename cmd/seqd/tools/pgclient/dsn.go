@@ -36,28 +36,6 @@ func parseDSN(dsn string) (*conninfo.Params, error) {
 // An unknown keyword is a server setting, but only in a string that names its server. Otherwise a typing error such as
 // "hots=db1" would send the user's credentials to the local socket.
 func ParseConnectionString(dsn string) (*conninfo.Params, error) {
-	p, err := parseChecked(dsn)
-	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, connstring.Invisible(dsn))
-	}
-	return p, nil
-}
-
-var (
-	// joinedKeyword matches a keyword that chooses the database, after a space that is no separator, such as a no-break
-	// space. The parameter would silently keep its default, so that a tool could use another database.
-	joinedKeyword = regexp.MustCompile(`[^\PZ ](host|hostaddr|port|dbname|service) *=`)
-	quotedValue   = regexp.MustCompile(`(?s)=\s*'(?:\\.|[^'\\])*'`)
-)
-
-// parseChecked is ParseConnectionString without the hint about invisible characters.
-func parseChecked(dsn string) (*conninfo.Params, error) {
-	joined := joinedKeyword.FindStringSubmatch(quotedValue.ReplaceAllString(dsn, "="))
-	hidesKeyword := joined != nil && connstring.SplitURL(dsn) == nil
-	if hidesKeyword && !sameDatabase(dsn, joinedKeyword.ReplaceAllString(dsn, " $1=")) {
-		return nil, fmt.Errorf("expected an ordinary space before %s", joined[1])
-	}
-
 	p, err := conninfo.Parse(dsn)
 	if err != nil {
 		return nil, err
@@ -78,14 +56,6 @@ func parseChecked(dsn string) (*conninfo.Params, error) {
 	return p, nil
 }
 
-// sameDatabase reports whether two connection strings are valid, and name the same hosts and the same database.
-func sameDatabase(a, b string) bool {
-	p, errA := conninfo.Parse(a)
-	q, errB := conninfo.Parse(b)
-
-	return errA == nil && errB == nil && p.Database == q.Database && slices.Equal(p.Hosts, q.Hosts)
-}
-
 // expandBareWord converts a word without "=" to a connection string. As in psql, the word is a database name. A word
 // that looks like an address is an error, because it would select a database on the default host.
 func expandBareWord(dsn string) (string, error) {
@@ -96,5 +66,5 @@ func expandBareWord(dsn string) (string, error) {
 		return "", errors.New("write an address as postgres://user@host:port/database; if this is a database name, write dbname='NAME'")
 	}
 
-	return "dbname=" + conninfo.Quote(dsn), nil
+	return "dbname=" + conninfo.Quote(dsn), connstring.CheckInvisible(dsn)
 }

@@ -3,8 +3,6 @@ package pgclient
 import (
 	"strings"
 	"testing"
-
-	"seqd/protocol/conninfo"
 )
 
 // TestParseDSN checks that a malformed connection string is an error instead of selecting the default host.
@@ -17,7 +15,9 @@ func TestParseDSN(t *testing.T) {
 		"dbname='a:b'",
 		"password='a\u00a0port=1'",
 		"postgres://me:a\u00a0port=1@127.0.0.1",
-		"dbname=my\u00a0shop password=a\u00a0b=c",
+		"dbname='my\u00a0shop' password=a\u00a0b== user=me",
+		"postgres:///my%C2%A0shop?password=a\u00a0b&user=me",
+		" host=/tmp\tdbname=café\r\n",
 		"dbname=shop application_name=x TimeZone=UTC",
 		"postgres:///shop",
 		"host=127.0.0.1 statement_timeout=5",
@@ -56,33 +56,22 @@ func TestParseDSN(t *testing.T) {
 }
 
 func TestErrorsNameInvisibleCharacters(t *testing.T) {
-	closed := "host=" + conninfo.Quote(t.TempDir())
-	for dsn, want := range map[string]bool{
-		closed + " port=5432\u00a0user=me":            true,
-		closed + " dbname=shop\u00a0":                 true,
-		closed + " \u00a0port=5432":                   true,
-		closed + " user=me\u00a0password=secret":      true,
-		closed + " password=secret\u00a0dbname=shop":  true,
-		"\u00a0postgres://me:secret@127.0.0.1:1/shop": true,
-		" " + closed + "\tdbname=café\n":              false,
+	for dsn, want := range map[string]string{
+		"shop\u00a0":                                  "U+00A0",
+		"port=5432\u00a0user=me":                      "U+00A0",
+		"host=/tmp dbname=shop\u200b":                 "U+200B",
+		"host=/tmp \u00a0port=5432":                   "U+00A0",
+		"host=::1\u00a0port=1 user=me@home":           "U+00A0",
+		"user=me\u00a0password=secret":                "U+00A0",
+		"password=secret\u00a0dbname=shop":            "U+00A0",
+		"password='secret'\u00a0dbname='shop'":        "U+00A0",
+		"application_name=x\u3000dbname=shop":         "U+3000",
+		"\ufeffpostgres://me:secret@127.0.0.1:1/shop": "U+FEFF",
+		"postgres://me\u00a0:secret@127.0.0.1:1/shop": "U+00A0",
 	} {
-		_, err := Connect(t.Context(), dsn)
-		if err == nil || strings.Contains(err.Error(), "secret") ||
-			strings.Contains(err.Error(), "; the connection string ") != want ||
-			strings.Contains(err.Error(), "U+00A0") != want {
+		_, err := parseDSN(dsn)
+		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", dsn, err)
-		}
-	}
-}
-
-// A no-break space is harmless if the keyword that it hides has the value that applies anyway.
-func TestHiddenKeywordWithoutEffect(t *testing.T) {
-	const start = "host=127.0.0.1 user=shop application_name=x\u00a0"
-	t.Setenv("PGDATABASE", "")
-
-	for hidden, accepted := range map[string]bool{"dbname=shop": true, "dbname=orders": false, "port=1": false} {
-		if _, err := ParseConnectionString(start + hidden); (err == nil) != accepted {
-			t.Errorf("%s: got %v, want accepted=%t", hidden, err, accepted)
 		}
 	}
 }

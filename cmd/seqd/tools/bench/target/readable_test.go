@@ -45,13 +45,8 @@ func TestReadableTimeout(t *testing.T) {
 	}
 }
 
-func TestConnectionErrorNamesAnInvisibleCharacter(t *testing.T) {
-	d, err := ParseDSN("postgres://u@" + ports.AddrForTest(t) + "/shop\u00a0")
-	if err == nil {
-		err = (&Target{params: d.Params}).chooseServer(t.Context())
-	}
-
-	if err == nil || !strings.HasPrefix(err.Error(), "cannot connect") || !strings.Contains(err.Error(), "U+00A0") {
+func TestInvisibleCharacterIsRejected(t *testing.T) {
+	if _, err := ParseDSN("postgres://u@127.0.0.1/shop\u00a0"); err == nil || !strings.Contains(err.Error(), "U+00A0") {
 		t.Error(err)
 	}
 }
