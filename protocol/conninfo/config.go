@@ -20,7 +20,12 @@ import (
 
 // Config returns the driver's configuration for one host. It reads the password file and the certificates again.
 func (p *Params) Config(h Host) (*pgx.ConnConfig, error) {
-	config, err := driverConfig(p.driverValues(h))
+	password, err := p.password(h)
+	if err != nil {
+		return nil, err
+	}
+
+	config, err := driverConfig(p.driverValues(h, password))
 	if err != nil {
 		return nil, err
 	}
@@ -39,26 +44,20 @@ func (p *Params) Config(h Host) (*pgx.ConnConfig, error) {
 }
 
 // driverValues returns a value for every parameter that pgconn would otherwise take from the environment or a file.
-func (p *Params) driverValues(h Host) values {
+func (p *Params) driverValues(h Host, password string) values {
 	v := p.values
 	timeout := strings.TrimSpace(v["connect_timeout"])
 	if timeout == "" || strings.HasPrefix(timeout, "-") {
 		timeout = "0"
 	}
 
-	// pgconn only decides whether to use TLS. configureTLS verifies the server.
+	// pgconn only decides whether to use TLS. configureTLS reads the certificates, and verifies the server.
 	mode := v["sslmode"]
-	cert := v["sslcert"]
-	key := v["sslkey"]
 	switch {
 	case h.IsSocket():
 		mode = "disable"
 	case p.verifies():
 		mode = "require"
-	}
-
-	if cert == "" {
-		key = ""
 	}
 
 	attrs := v["target_session_attrs"]
@@ -69,9 +68,8 @@ func (p *Params) driverValues(h Host) values {
 
 	return values{
 		"host": h.Address, "port": strconv.Itoa(int(h.Port)), "user": p.User, "dbname": p.Database,
-		"password": p.password(h), "passfile": "",
-		"sslmode": mode, "sslrootcert": "", "sslcert": cert, "sslkey": key, "sslsni": "0",
-		"sslpassword":          v["sslpassword"],
+		"password": password, "passfile": "",
+		"sslmode": mode, "sslrootcert": "", "sslcert": "", "sslkey": "", "sslsni": "0",
 		"sslcertmode":          cmp.Or(v["sslcertmode"], "allow"),
 		"sslnegotiation":       v["sslnegotiation"],
 		"channel_binding":      v["channel_binding"],

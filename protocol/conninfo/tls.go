@@ -1,6 +1,7 @@
 package conninfo
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/protocol/textfile"
 )
 
 // tlsVersions holds the values of ssl_min_protocol_version and ssl_max_protocol_version, in lower case. Zero selects
@@ -51,6 +54,11 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 		verify = v.verify
 	}
 
+	own, err := p.clientCertificates()
+	if err != nil {
+		return err
+	}
+
 	all := []*tls.Config{config.TLSConfig}
 	for _, fallback := range config.Fallbacks {
 		all = append(all, fallback.TLSConfig)
@@ -61,6 +69,7 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 			continue
 		}
 
+		c.Certificates = own
 		c.MinVersion = lowest
 		c.MaxVersion = highest
 		c.VerifyConnection = verify
@@ -70,6 +79,40 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 	}
 
 	return nil
+}
+
+// clientCertificates returns the certificate in sslcert and sslkey, or nil if the connection uses none.
+func (p *Params) clientCertificates() ([]tls.Certificate, error) {
+	v := p.values
+	if v["sslcert"] == "" || v["sslcertmode"] == "disable" || (v["sslmode"] == "disable" && !p.verifies()) {
+		return nil, nil
+	}
+	if v["sslkey"] == "" {
+		return nil, errors.New(`both "sslcert" and "sslkey" are required`)
+	}
+
+	cert, errCert := textfile.ReadShared(v["sslcert"])
+	key, errKey := textfile.ReadShared(v["sslkey"])
+	if err := cmp.Or(errKey, errCert); err != nil {
+		return nil, err
+	}
+
+	//lint:ignore SA1019 libpq's sslpassword unlocks such keys.
+	if block, _ := pem.Decode(key); block != nil && x509.IsEncryptedPEMBlock(block) {
+		//lint:ignore SA1019 As above.
+		plain, err := x509.DecryptPEMBlock(block, []byte(v["sslpassword"]))
+		if err != nil {
+			return nil, fmt.Errorf("cannot decrypt %s with sslpassword: %w", v["sslkey"], err)
+		}
+		key = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: plain})
+	}
+
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot load %s and %s: %w", v["sslcert"], v["sslkey"], err)
+	}
+
+	return []tls.Certificate{pair}, nil
 }
 
 // verifier checks a server's certificate.
@@ -94,7 +137,7 @@ func (p *Params) newVerifier(h Host) (*verifier, error) {
 	}
 
 	if roots != "" && roots != "system" {
-		text, err := os.ReadFile(roots)
+		text, err := textfile.ReadShared(roots)
 		if err != nil {
 			return nil, fmt.Errorf("unable to read CA file: %w", err)
 		}
@@ -125,7 +168,7 @@ func (p *Params) newVerifier(h Host) (*verifier, error) {
 
 // readRevocations adds the lists in a PEM file. Like libpq, it accepts a file that does not exist.
 func (v *verifier) readRevocations(file string) error {
-	text, err := os.ReadFile(file)
+	text, err := textfile.ReadShared(file)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
