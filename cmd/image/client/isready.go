@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 	"seqd/protocol/sqlstate"
 )
@@ -49,7 +50,7 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 	}
 
-	cfg, shown, err := connectionConfig(options)
+	p, err := connectionConfig(options)
 	if err != nil {
 		return fail(err)
 	}
@@ -60,7 +61,8 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		defer cancel()
 	}
 
-	status := ping(ctx, cfg)
+	status := ping(ctx, p)
+	shown := p.Show(p.Hosts[0])
 	fmt.Fprintf(stdout, "%s:%s - %s\n",
 		shown.Host, shown.Port, [...]string{"accepting connections", "rejecting connections", "no response"}[status])
 	return status
@@ -68,8 +70,8 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // ping starts a login and reads the server's first response, like libpq's PQping. It never sends a password, so the
 // server does not count the attempt as a wrong guess.
-func ping(ctx context.Context, cfg *pgconn.Config) int {
-	network, address := pgconn.NetworkAddress(cfg.Host, cfg.Port)
+func ping(ctx context.Context, p *conninfo.Params) int {
+	network, address := pgconn.NetworkAddress(p.Hosts[0].Address, p.Hosts[0].Port)
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return noResponse
@@ -80,7 +82,7 @@ func ping(ctx context.Context, cfg *pgconn.Config) int {
 	frontend := pgproto3.NewFrontend(conn, conn)
 	frontend.Send(&pgproto3.StartupMessage{
 		ProtocolVersion: pgproto3.ProtocolVersion30,
-		Parameters:      map[string]string{"user": cfg.User, "database": cfg.Database},
+		Parameters:      map[string]string{"user": p.User, "database": p.Database},
 	})
 
 	if frontend.Flush() != nil {

@@ -4,17 +4,14 @@ package client
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/image/entrypoint"
-	"seqd/protocol/connstring"
+	"seqd/protocol/conninfo"
 )
 
 // option is a command-line option in its short form. A positional argument has the letter 0.
@@ -75,7 +72,7 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 
 // connectionConfig returns the connection settings that the options select. Settings that are not given come from
 // the PG* environment variables, or else describe the server in this container.
-func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Shown, _ error) {
+func connectionConfig(options []option) (*conninfo.Params, error) {
 	values := map[byte]string{}
 	for _, o := range options {
 		values[o.letter] = o.value
@@ -95,20 +92,19 @@ func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Show
 		text = ""
 	}
 
-	// A connection string in -d overrides the other options. Package pgconn gives it the same precedence over the
-	// environment.
+	// A connection string in -d overrides the other options. It has the same precedence over the environment.
 	for name, value := range defaults {
 		if err := os.Setenv(name, value); err != nil {
-			return nil, shown, err
+			return nil, err
 		}
 	}
 
-	cfg, err := pgconn.ParseConfig(text)
+	p, err := conninfo.Parse(text)
 	if err != nil {
-		return nil, shown, errors.New("invalid connection string: " + connstring.Reason(err))
+		return nil, fmt.Errorf("invalid connection string: %w", err)
 	}
 
-	return cfg, connstring.Show(text, cfg), nil
+	return p, nil
 }
 
 // localServer returns the directory and the port number of the Unix socket of this container's server. If it finds

@@ -15,7 +15,7 @@ func TestPsqlOptions(t *testing.T) {
 		"-h ::1 -p7 d u":                                "u@::1:7/d [{102 -}]",
 		"-h ::1 -d d u --command --":                    "u@::1:5432/d [{99 --}]",
 		"-U other -p 7 postgresql://u@127.0.0.1/d -c a": "u@127.0.0.1:7/d [{99 a}]",
-		"-h ::1":     "app@::1:5432/ [{102 -}]",
+		"-h ::1":     "app@::1:5432/app [{102 -}]",
 		"-Al":        "the option -l is not supported in the seqd image",
 		"-c":         "the option -c requires a value",
 		"d u x":      `too many command-line arguments (first is "x")`,
@@ -49,10 +49,10 @@ func describeOptions(args []string) (string, error) {
 		return "", err
 	}
 
-	c, _, err := connectionConfig(options)
+	c, err := connectionConfig(options)
 	if err != nil {
 		return "", err
 	}
 
-	return fmt.Sprintf("%s@%s:%d/%s %v", c.User, c.Host, c.Port, c.Database, actions), nil
+	return fmt.Sprintf("%s@%s:%d/%s %v", c.User, c.Hosts[0].Address, c.Hosts[0].Port, c.Database, actions), nil
 }

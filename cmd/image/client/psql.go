@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/term"
 
 	"seqd/cmd/seqd/sqlscript"
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 )
 
@@ -43,27 +44,31 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	s := &sqlscript.Session{Result: out.print, Output: stdout, Failed: report}
 	actions, err := configure(s, out, options)
 
-	var cfg *pgconn.Config
-	var shown connstring.Shown
+	var p *conninfo.Params
 	if err == nil {
-		cfg, shown, err = connectionConfig(options)
+		p, err = connectionConfig(options)
 	}
 	if err != nil {
 		report(errors.New(connstring.HideArguments(err.Error(), args)))
 		return psqlFailed
 	}
 
-	cfg.OnNotice = s.OnNotice(func(n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) })
+	onNotice := s.OnNotice(func(n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) })
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
-		c := cfg.Copy()
-		c.User = user
-		c.Database = database
-		conn, err := pgconn.ConnectConfig(ctx, c)
-		return conn, withRootAdvice(err)
+		conn, host, err := p.Connect(ctx, func(c *pgx.ConnConfig) {
+			c.User = user
+			c.Database = database
+			c.OnNotice = onNotice
+		})
+		if err != nil {
+			return nil, errors.New(p.Show(host).Hide(err.Error()))
+		}
+
+		return conn.PgConn(), nil
 	}
 
-	if err := s.Open(ctx, cfg.User, cmp.Or(cfg.Database, cfg.User)); err != nil {
-		report(errors.New(shown.Hide(err.Error())))
+	if err := s.Open(ctx, p.User, p.Database); err != nil {
+		report(err)
 		return psqlNoConnection
 	}
 	defer s.Close(ctx)
@@ -97,17 +102,6 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	}
 
 	return status
-}
-
-// withRootAdvice adds the remedy to the error with which pgconn rejects a host name under sslmode=verify-ca. Only the
-// text distinguishes that error from the one for verify-full.
-func withRootAdvice(err error) error {
-	if err == nil || !strings.Contains(err.Error(), "sslmode=verify-ca without a root certificate") {
-		return err
-	}
-
-	return fmt.Errorf("%w; use a name that the certificate has, "+
-		"or if the server has a private CA, set sslrootcert=FILE to that CA", err)
 }
 
 // configure applies the options, and returns the commands and files to run. It changes the positional arguments in
