@@ -80,7 +80,7 @@ type Commit struct {
 	ClearKeys bool
 	// KeepKeys is set if the commit drops that extension without CASCADE. See Store.Check.
 	KeepKeys bool
-	// Checked makes Store.Apply call Store.Check. The leader sets it once the cluster has reached ChecksFormat.
+	// Checked makes Store.Apply call Store.Check. The leader sets it. Entries from before ChecksFormat lack it.
 	Checked bool
 	// TransactionID is the transaction's ID if its client has asked for it, and otherwise 0. See
 	// Contents.LastTransaction.

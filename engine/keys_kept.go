@@ -6,7 +6,7 @@ import "seqd/engine/counters"
 // a database with KeysExtension can store them with its keys. DROP EXTENSION without CASCADE therefore moves them to a
 // marker, and CREATE EXTENSION moves them back. The output of pg_dump --clean has both statements.
 //
-// Invariant: only a database without the extension has such markers. They require KeptKeysFormat.
+// Invariant: only a database without the extension has such markers.
 
 // SummaryOf returns the state of a set without its individual keys.
 func SummaryOf(set *counters.Set) DumpedKeys {

@@ -18,8 +18,7 @@ const (
 	columnHadRows     = -4 // The table counts as having had rows. The text is constant.
 	columnNullColumn  = -5 // A generated column was loaded without values. The text is constant.
 
-	// These markers on a sequence decide whether it is suspended after a dump was loaded (suspension.go). Every node
-	// enforces them from SuspensionFormat on.
+	// These markers on a sequence decide whether it is suspended after a dump was loaded (suspension.go).
 
 	columnSuspension     = -6  // The sequence is suspended. The text is the Cause.
 	columnDumpedKeys     = -7  // A dump has announced keys that have not arrived yet. The text is a DumpedKeys.
@@ -27,7 +26,7 @@ const (
 	columnLabelSkipped   = -9  // The label of a shuffled sequence was skipped. The text is constant.
 	columnSecretUntried  = -10 // The missing secret has been set. The text is last_value and is_called at that time.
 
-	// The markers of a hold (hold.go) need ArchiveFormat.
+	// These markers belong to a hold (hold.go).
 
 	columnHold    = -11 // On the bootstrap superuser: the cluster is on hold. The text is the ID of the hold.
 	columnResumed = -12 // On a sequence: it was resumed. The text is the ID of the hold and the OID of the database.
@@ -38,7 +37,7 @@ const (
 	columnKeysSupplied = -14 // A dump has loaded the keys, but no position yet (suspension.go). The text is constant.
 	columnIDOffset     = -15 // The text is the offset that --ids has given to the sequence (id_offset.go).
 
-	// This marker on a sequence needs KeptKeysFormat.
+	// This marker is on a sequence.
 
 	columnKeptKeys = -16 // The text is the DumpedKeys that DROP EXTENSION has kept (keys_kept.go).
 )

@@ -121,7 +121,7 @@ func (t *Tx) SuspendKeys(seq *Sequence) error {
 }
 
 // RaiseKeyOffset makes the future keys of a sequence skip at least the given number of values, when the transaction
-// commits. It requires SuspensionFormat.
+// commits.
 func (t *Tx) RaiseKeyOffset(seq *Sequence, offset uint64) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {
@@ -131,8 +131,7 @@ func (t *Tx) RaiseKeyOffset(seq *Sequence, offset uint64) error {
 	return err
 }
 
-// ClearKeyOffset makes the future keys of a sequence start at START, when the transaction commits. It requires
-// SuspensionFormat.
+// ClearKeyOffset makes the future keys of a sequence start at START, when the transaction commits.
 func (t *Tx) ClearKeyOffset(seq *Sequence) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {

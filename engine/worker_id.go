@@ -30,7 +30,7 @@ type WorkerID struct {
 }
 
 // Reassigned replaces Holder.Role when REASSIGN OWNED gives a lease to a role that shares no group with its owner. No
-// role can have this name. Older releases ignore Holder.Role if the lease has an owner.
+// role can have this name.
 const Reassigned = "pg_reassigned"
 
 // MaxLeases is the maximum number of worker ID leases that one role can have in a database. The leases without an owner
@@ -99,7 +99,7 @@ func workerOID(pool string, number int64) OID {
 // endedWord is the last word of the label of an ended lease.
 const endedWord = "ended"
 
-// Object returns the security label that stores the worker ID. Older releases ignore the text after the holder.
+// Object returns the security label that stores the worker ID.
 func (w *WorkerID) Object() *SecurityLabel {
 	text := fmt.Sprintf("%d %d %q %q %q", w.Token, w.Millis, w.Holder.Role, w.Holder.Application, w.Holder.Address)
 	if w.Owner != InvalidOID || w.Ended {

@@ -155,9 +155,9 @@ func forkCluster(c *codec.Cluster) *codec.Cluster {
 }
 
 // noteReservations updates the recorded size of the largest reservation of sequence values. It does nothing while
-// the cluster uses log format 1. Such a cluster may include old nodes that do not record the size, and all nodes
-// must have the same state. It ignores time-ordered sequences, which skip nearly all of their reserved values. It
-// also ignores offline sequences, whose large node caches would raise the default skip of all other sequences.
+// the cluster uses log format 1. The snapshots of that format lack the size, and all nodes must have the same state. It
+// ignores time-ordered sequences, which skip nearly all of their reserved values. It also ignores offline sequences,
+// whose large node caches would raise the default skip of all other sequences.
 func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result) {
 	if c.Format < engine.CatalogFormat {
 		return
@@ -172,8 +172,8 @@ func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result
 	}
 }
 
-// Format returns the newest log entry and snapshot format that all members support. It takes no lock, so that
-// an append to the Raft log can call it without waiting for Apply.
+// Format returns the cluster's format (see engine.BaseFormat). It takes no lock, so that an append to the Raft log can
+// call it without waiting for Apply.
 func (f *FSM) Format() uint64 { return f.format.Load() }
 
 // LargestReservation returns the number of values in the largest reservation ever applied, or 0 if it is unknown.

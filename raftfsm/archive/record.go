@@ -8,7 +8,7 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// Version is the newest format of the records. Version 2 adds the stamp, and is written from engine.ChecksFormat on.
+// Version is the format in which records are written. Version 1 lacks the stamp.
 const Version = 2
 
 // header describes the whole archive as of one record, so that a new leader needs to read only the newest one, the tip.
@@ -82,18 +82,13 @@ func (f *fragment) numbers() []*uint64 { return []*uint64{&f.index, &f.term, &f.
 // previous checksum, texts, numbers, the part, and the numbers and data of each fragment. Numbers and lengths are
 // uvarints.
 func (r *record) seal(previous Link) Row {
-	version := byte(Version)
-	if r.stamp == (stamp{}) {
-		version = 1
-	}
-
 	b := make([]byte, 0, r.size())
-	b = append(b, version)
+	b = append(b, Version)
 	b = append(b, previous.Checksum[:]...)
 	for _, text := range r.texts() {
 		b = appendBytes(b, *text)
 	}
-	b = appendNumbers(b, r.numbers(version))
+	b = appendNumbers(b, r.numbers(Version))
 	b = appendBytes(b, r.part)
 
 	for _, f := range r.fragments {

@@ -19,7 +19,7 @@ type Node interface {
 	// Catalog, Contents, Applied and WaitApplied refer to this node's copy of the replicated state.
 	Catalog() *engine.Catalog
 	Contents() *engine.Contents
-	Format() uint64 // The log format version that every member can read.
+	Format() uint64 // The cluster's format, according to the entries that this node has applied.
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 	// Visible returns the index of the last log entry that readers on this node can see. A reply carries this index

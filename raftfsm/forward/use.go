@@ -50,8 +50,6 @@ type reporter struct {
 const (
 	// usesEvery is the interval at which the leader updates the statistics.
 	usesEvery = time.Second
-	// oldLeaderPause is the delay between usage reports while the leader runs an older release that rejects them.
-	oldLeaderPause = 10 * time.Second
 	// reportRetry is the delay before a report is resent during a leader change.
 	reportRetry = 50 * time.Millisecond
 	// maxSkips is the maximum number of entries for skipped values in one report.
@@ -181,8 +179,6 @@ func (b *Backend) shareUses(ctx context.Context) {
 		switch {
 		case err == nil && !r.self:
 			continue // Send the next report without sleeping. The leader paces the reports by delaying each reply.
-		case sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported:
-			pause = oldLeaderPause
 		case errors.Is(err, allocator.ErrNotServing):
 			pause = reportRetry
 		}
@@ -263,7 +259,7 @@ func (b *Backend) reportLast() {
 		err := b.share(ctx, b.route.Load(), true)
 
 		queued, _, _ := b.usage.Queued()
-		if (len(queued) == 0 && (err != nil || !repeated)) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		if len(queued) == 0 && (err != nil || !repeated) {
 			break
 		}
 		if err != nil {
@@ -384,8 +380,7 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 }
 
 // SequenceUses returns the usage statistics of a database's sequences, omitting sequences that have never been
-// used. If the leader runs an older release that keeps no statistics, SequenceUses returns this node's last copy of
-// them, marked as estimated.
+// used.
 func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses []engine.SequenceUse, err error) {
 	if b.usage == nil {
 		return nil, nil
@@ -404,11 +399,6 @@ func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses [
 			}
 		},
 	})
-	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
-		uses = b.usage.List(database)
-		markEstimated(uses)
-		return uses, nil
-	}
 
 	return uses, err
 }

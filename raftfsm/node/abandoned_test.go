@@ -14,7 +14,7 @@ import (
 )
 
 // TestAbandonedProposalIsNotOvertaken abandons an ALTER SEQUENCE before it has reached Raft. If a reservation overtook
-// it, its position would move the sequence back. In the older format, the state machine cannot notice that.
+// it, its position would move the sequence back.
 func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 
@@ -24,7 +24,6 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	n := open(t, Config{
 		Ephemeral: true,
 		PrelogMax: DefaultPrelogMax,
-		version:   engine.ChecksFormat - 1,
 		Seams: seams.Node{Proposing: func() {
 			if hold.CompareAndSwap(true, false) {
 				close(held)
@@ -63,39 +62,37 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	}
 }
 
-// TestUnsafeCommandsAreRejected checks that the leader or the state machine rejects them, depending on the format.
+// TestUnsafeCommandsAreRejected checks that the leader makes the state machine check them.
 func TestUnsafeCommandsAreRejected(t *testing.T) {
 	t.Parallel()
 
-	for _, format := range []int{engine.ChecksFormat - 1, engine.ChecksFormat} {
-		n := open(t, Config{Ephemeral: true, version: format})
-		id := create(t, n, "s", nil)
-		def, read, _ := n.fsm.Sequence(id)
-		next(t, n.Sequence(id))
-		larger := *def
-		larger.Params.Increment = 2
+	n := open(t, Config{Ephemeral: true})
+	id := create(t, n, "s", nil)
+	def, read, _ := n.fsm.Sequence(id)
+	next(t, n.Sequence(id))
+	larger := *def
+	larger.Params.Increment = 2
 
-		for name, c := range map[string]engine.Command{
-			"no epoch": &engine.Commit{
-				Database: id.Database,
-				Writes:   []engine.Write{&engine.PutSequence{Sequence: larger, Expect: def.Version}},
-			},
-			"outdated read": &engine.SetVal{ID: id, State: read.State, Seen: read.Serial},
-		} {
-			r, err := n.Propose(t.Context(), c)
-			if err != nil || r.Err == nil || r.Err.Code != sqlstate.SerializationFailure {
-				t.Errorf("format %d, %s: got %v, %v", format, name, r.Err, err)
-			}
+	for name, c := range map[string]engine.Command{
+		"no epoch": &engine.Commit{
+			Database: id.Database,
+			Writes:   []engine.Write{&engine.PutSequence{Sequence: larger, Expect: def.Version}},
+		},
+		"outdated read": &engine.SetVal{ID: id, State: read.State, Seen: read.Serial},
+	} {
+		r, err := n.Propose(t.Context(), c)
+		if err != nil || r.Err == nil || r.Err.Code != sqlstate.SerializationFailure {
+			t.Errorf("%s: got %v, %v", name, r.Err, err)
 		}
+	}
 
-		// A retry gets the result of its first attempt, although its read is outdated by then.
-		read, _ = n.Replicated(id)
-		advance := &engine.SetVal{ID: id, State: sequence.State{LastValue: 100, IsCalled: true}, Seen: read.Serial}
-		for want := int64(101); want <= 102; want++ {
-			r, err := n.Execute(t.Context(), codec.Request{Gateway: 1, Counter: 1}, allocator.Locks{}, advance)
-			if got := next(t, n.Sequence(id)); err != nil || r.Err != nil || got != want {
-				t.Errorf("format %d: got %v, %v, and then the value %d, want %d", format, r.Err, err, got, want)
-			}
+	// A retry gets the result of its first attempt, although its read is outdated by then.
+	read, _ = n.Replicated(id)
+	advance := &engine.SetVal{ID: id, State: sequence.State{LastValue: 100, IsCalled: true}, Seen: read.Serial}
+	for want := int64(101); want <= 102; want++ {
+		r, err := n.Execute(t.Context(), codec.Request{Gateway: 1, Counter: 1}, allocator.Locks{}, advance)
+		if got := next(t, n.Sequence(id)); err != nil || r.Err != nil || got != want {
+			t.Errorf("got %v, %v, and then the value %d, want %d", r.Err, err, got, want)
 		}
 	}
 }

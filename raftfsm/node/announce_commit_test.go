@@ -11,7 +11,7 @@ import (
 
 func TestCommitIsAnnouncedAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		x := newVirtualCluster(t, 3, 0)
+		x := newVirtualCluster(t, 3)
 		leader := x.nodes[0]
 		toB := func(index uint64) { leader.AnnounceTo("B", index) }
 
@@ -35,7 +35,7 @@ func TestCommitIsAnnouncedAtOnce(t *testing.T) {
 // In a busy cluster, an empty entry for each follower that waits would delay the commands.
 func TestCommitOnItsWayIsNotAnnounced(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		x := newVirtualCluster(t, 3, 0)
+		x := newVirtualCluster(t, 3)
 		leader := x.nodes[0]
 		must(t, leader.proposeLease(leader.Term(), nil))
 		synctest.Wait()

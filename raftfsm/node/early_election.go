@@ -24,8 +24,8 @@ import (
 //     no longer change, so all voters choose the same candidate, and every one of them can vote for it.
 //
 // The candidate sends itself a TimeoutNow request, as in a leadership transfer. It then skips the pre-vote, which
-// step 2 replaces, and the other nodes vote although they still know a leader. A node of an older release does not
-// count in step 2, but it votes. If any step fails, the election timeout applies as usual.
+// step 2 replaces, and the other nodes vote although they still know a leader. If any step fails, the election timeout
+// applies as usual.
 //
 // Safety does not depend on these observations. The new leader still waits for the previous leader's lease to
 // expire (see Node.prepare).
@@ -192,7 +192,7 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 	return agreed >= quorum
 }
 
-// askLeaderExit returns the reply of the voter x, or nil if x does not respond or runs an older release.
+// askLeaderExit returns the reply of the voter x, or nil if x does not respond.
 func (e *earlyElection) askLeaderExit(ctx context.Context, x raft.Server) *peer.LeaderExit {
 	reply, err := e.port.Admin(string(x.Address)).LeaderExit(ctx)
 	if err != nil || reply.Node != string(x.ID) {

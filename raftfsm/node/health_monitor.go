@@ -152,6 +152,7 @@ func (n *Node) sampleFollower(evidence *health.Evidence) (f health.Follower, lap
 	required := n.health.backlog.overdue(evidence.Limit() + n.DiskDelay())
 	f.Behind = required > n.fsm.Applied()
 	f.LacksEntry = required > n.raft.LastIndex()
+	f.OldFormat = n.CaughtUp() && n.belowBaseFormat()
 
 	switch leader, _, _ := n.Leader(); leader {
 	case "":

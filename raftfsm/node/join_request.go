@@ -64,6 +64,10 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 			"the node at %s does not belong to a cluster that has a leader", r.Addr)
 	}
 
+	if err := n.checkFormats(answer{r.Addr, status}); err != nil {
+		return reply, err
+	}
+
 	reply.Cluster = status.ClusterID
 	n.config.Enter(r)
 	return reply, nil

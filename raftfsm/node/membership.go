@@ -233,8 +233,8 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 // prepareJoin returns an error if a node cannot be added to the cluster. It also removes the members that the new node
 // replaces: the member at its address, which has lost its data, and a stopped non-voter with its name.
 //
-// A node of an earlier release rejoins with the ID of the member that it replaces, but has lost the record of its
-// votes. It starts Raft only after that voter's removal is committed, and it votes again only after it has caught up.
+// The new node has no record of the replaced member's votes. It starts Raft only after that voter's removal is
+// committed, and it votes only after it has caught up.
 func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	members := n.nodes()
 	replaced, err := namesakes(members, r, n.answers)
@@ -269,7 +269,7 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	joinerAsNonVoter := func(x peer.NodeStatus) bool { return x.ID == r.ID && !x.Voter }
 	for _, id := range replaced {
 		if id == r.ID && slices.ContainsFunc(members, joinerAsNonVoter) {
-			continue // The node repeats its request, or runs an earlier release. Its entry is only updated.
+			continue // The node repeats its request. Its entry is only updated.
 		}
 
 		n.config.Logger.Warn("replacing a member that has lost its data",

@@ -84,8 +84,8 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 // retireRecords is called before the node with the given ID joins, and deletes two kinds of member records:
 //   - The record of a node that Raft does not list, which an interrupted join or removal has left behind. No later node
 //     has that ID, so every new leader would wait for its offline lease.
-//   - The record with the joining node's own ID, which an earlier release reuses. The earlier process may still hold an
-//     offline lease, and the new node's reports must not count for it.
+//   - The record with the joining node's own ID. An earlier process with that ID may still hold an offline lease, and
+//     the new node's reports must not count for it.
 func (n *Node) retireRecords(term uint64, id string) error {
 	leases := len(n.fsm.OfflineSequences()) > 0 || len(n.fsm.Offline().Unconfirmed) > 0
 	for _, m := range n.fsm.Members() {

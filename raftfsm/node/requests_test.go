@@ -33,7 +33,7 @@ func withAdminTrial(t *testing.T, test func(*adminTrial)) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
-		x := &adminTrial{virtualCluster: newVirtualCluster(t, 3, 0), ctx: ctx}
+		x := &adminTrial{virtualCluster: newVirtualCluster(t, 3), ctx: ctx}
 		x.id = create(t, x.nodes[0], "s", nil)
 		x.take()
 		test(x)

@@ -23,7 +23,7 @@ func TestExpiredLeaderLeaseStopsAllocation(t *testing.T) {
 	for name, leader := range map[string]string{"founder of the cluster": "A", "elected leader": "B"} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				x := newVirtualCluster(t, 3, 0)
+				x := newVirtualCluster(t, 3)
 				n := x.nodes[0]
 				if leader != "A" {
 					must(t, n.Admin().Transfer(t.Context(), leader))
@@ -67,7 +67,7 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				n := newVirtualCluster(t, 2, 0).nodes[0]
+				n := newVirtualCluster(t, 2).nodes[0]
 				cached := func(p *sequence.Params) { p.Cache = 10 }
 				first := create(t, n, "first", cached)
 				second := create(t, n, "second", cached)
@@ -133,28 +133,24 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 // TestAlterAfterLostLockRepeatsNoValue lets another session allocate values between the ALTER SEQUENCE and the commit
 // of a transaction. The commit may fail, but must not restore the position that the transaction read.
 func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
-	for name, version := range map[string]int{"current format": 0, "format that commits positions": 2} {
-		t.Run(name, func(t *testing.T) {
-			const other = me + 1
-			n := open(t, Config{Ephemeral: true, PrelogMax: DefaultPrelogMax, version: version})
-			id := create(t, n, "s", nil)
-			next(t, n.Sequence(id)) // Later values come from this reservation, so the Raft log shows no conflict.
-			at, err := n.Lock(t.Context(), other, id)
-			must(t, err)
-			def, _, _ := n.fsm.Sequence(id)
-			tx := engine.Begin(n.Catalog(), id.Database, nil)
-			must(t, tx.AlterSequence(def, engine.Definition{Params: def.Params, State: at.State}, at))
-			n.Unlock(other)
-			last := next(t, n.Sequence(id))
+	const other = me + 1
+	n := open(t, Config{Ephemeral: true, PrelogMax: DefaultPrelogMax})
+	id := create(t, n, "s", nil)
+	next(t, n.Sequence(id)) // Later values come from this reservation, so the Raft log shows no conflict.
+	at, err := n.Lock(t.Context(), other, id)
+	must(t, err)
+	def, _, _ := n.fsm.Sequence(id)
+	tx := engine.Begin(n.Catalog(), id.Database, nil)
+	must(t, tx.AlterSequence(def, engine.Definition{Params: def.Params, State: at.State}, at))
+	n.Unlock(other)
+	last := next(t, n.Sequence(id))
 
-			_, err = n.Commit(t.Context(), other, tx.Commit())
-			if err != nil {
-				wantCode(t, err, sqlstate.SerializationFailure)
-			}
-			if got := next(t, n.Sequence(id)); got <= last {
-				t.Errorf("nextval returned %d after %d; the commit returned %v", got, last, err)
-			}
-		})
+	_, err = n.Commit(t.Context(), other, tx.Commit())
+	if err != nil {
+		wantCode(t, err, sqlstate.SerializationFailure)
+	}
+	if got := next(t, n.Sequence(id)); got <= last {
+		t.Errorf("nextval returned %d after %d; the commit returned %v", got, last, err)
 	}
 }
 
@@ -162,7 +158,7 @@ func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
 // voters has reached that time.
 func TestVotersLimitTheWallClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		x := newVirtualCluster(t, 3, 0)
+		x := newVirtualCluster(t, 3)
 		for _, step := range []struct {
 			host string
 			want time.Duration

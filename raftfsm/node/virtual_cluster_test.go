@@ -54,9 +54,8 @@ func (f slowFirewall) AppendEntries(
 	return f.Firewall.AppendEntries(id, to, a, r)
 }
 
-// newVirtualCluster starts nodes named A, B and so on, and waits until all are voters. A is the leader. If version
-// is not 0, it is the newest format that the nodes support.
-func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
+// newVirtualCluster starts nodes named A, B and so on, and waits until all are voters. A is the leader.
+func newVirtualCluster(t *testing.T, size int) *virtualCluster {
 	x := &virtualCluster{t: t, hosts: map[string]*virtualHost{}, Network: rafttest.NewNetwork()}
 	t.Cleanup(func() {
 		for _, n := range x.nodes {
@@ -84,7 +83,6 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 			NodeID:     name,
 			Peer:       port,
 			PrelogMax:  DefaultPrelogMax,
-			version:    version,
 			nameAsID:   true,
 			Identified: func(id peer.Identity) { identity.Store(&id) },
 			Fatal:      func(err error) { t.Errorf("%s: fatal: %v", name, err) },
@@ -112,7 +110,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 	eventually(t, "all nodes are voters", func() bool {
 		return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.IsVoter() })
 	})
-	time.Sleep(3 * time.Second) // Let the leader raise the format, and let its first lease expire.
+	time.Sleep(3 * time.Second) // Let the leader's first lease expire.
 	synctest.Wait()             // A renewal of the lease may be due at this instant. Let it reach all logs.
 	return x
 }

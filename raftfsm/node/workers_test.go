@@ -132,7 +132,7 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 // worker IDs to a new holder. The old leader still trusts its leader lease, but must neither renew nor lease.
 func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		x := newVirtualCluster(t, 3, 0)
+		x := newVirtualCluster(t, 3)
 		old := x.nodes[0]
 		host := x.hosts["A"]
 

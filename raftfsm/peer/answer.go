@@ -11,8 +11,7 @@ import (
 type answer struct {
 	NotLeader *NotLeader      `json:"not_leader,omitempty"`
 	Result    json.RawMessage `json:"result,omitempty"`
-	// Raw holds bytes that would be slow to encode as JSON. They follow the JSON after rawSeparator. Releases up to
-	// 1.0.0 reject such a reply, so a node sends it only if the request asks for it.
+	// Raw holds bytes that would be slow to encode as JSON. They follow the JSON after rawSeparator.
 	Raw []byte `json:"-"`
 }
 

@@ -16,8 +16,9 @@ type BackupRequest struct {
 // BackupPart is one chunk of a backup file.
 type BackupPart struct {
 	Token uint64 `json:"token"` // Token for requesting the next part; 0 if this is the last part.
-	Data  []byte `json:"data"`
-	// Receipt is the time of the backup in Unix seconds. Only the first part has it, and older releases omit it.
+	// Data travels in answer.Raw, because encoding it as JSON costs several times as much CPU time as the whole backup.
+	Data []byte `json:"-"`
+	// Receipt is the time of the backup in Unix seconds. Only the first part has it.
 	Receipt uint64 `json:"receipt,omitempty"`
 	// Stale is true in the first part if the node could not catch up with a leader. See Status.DataAtRisk.
 	Stale bool `json:"stale,omitempty"`
@@ -26,8 +27,7 @@ type BackupPart struct {
 // backupCall is the body of an AdminBackup call.
 type backupCall struct {
 	BackupRequest
-	// Raw asks for BackupPart.Data in answer.Raw, because encoding it as JSON costs several times as much CPU time as
-	// the rest of a backup. Releases up to 1.0.0 neither send nor obey it.
+	// Raw is always true. Without it, release 1.1.0 would send BackupPart.Data as JSON.
 	Raw bool `json:"raw,omitempty"`
 }
 
@@ -39,13 +39,7 @@ func serveBackup(ctx context.Context, a Admin, body []byte) (any, error) {
 	}
 
 	part, err := a.Backup(ctx, call.BackupRequest)
-	if err != nil || !call.Raw {
-		return part, err
-	}
-
-	data := part.Data
-	part.Data = nil
-	return rawResult{part, data}, nil
+	return rawResult{part, part.Data}, err
 }
 
 // Backup requests one part of a backup from the contacted node.
@@ -56,9 +50,6 @@ func (c *AdminClient) Backup(ctx context.Context, r BackupRequest) (part BackupP
 	}
 
 	err = json.Unmarshal(a.Result, &part)
-	if len(a.Raw) > 0 {
-		part.Data = a.Raw
-	}
-
+	part.Data = a.Raw
 	return part, err
 }

@@ -24,7 +24,7 @@ type DigestReply struct {
 	Due       bool   `json:"due"`   // It is time for the next digest.
 }
 
-// Digest returns the contacted node's latest digest. Releases up to 0.5.0 reject the request.
+// Digest returns the contacted node's latest digest.
 func (c *AdminClient) Digest(ctx context.Context, r DigestRequest) (reply DigestReply, err error) {
 	err = c.call(ctx, AdminDigest, r, &reply)
 	return reply, err

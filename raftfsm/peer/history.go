@@ -26,7 +26,7 @@ type CompareReply struct {
 	Differs bool `json:"differs,omitempty"`
 }
 
-// Compare exchanges fingerprints with the contacted node. Releases up to 0.6.0 reject the request.
+// Compare exchanges fingerprints with the contacted node.
 func (c *AdminClient) Compare(ctx context.Context, r CompareRequest) (reply CompareReply, err error) {
 	err = c.call(ctx, AdminCompare, r, &reply)
 	return reply, err

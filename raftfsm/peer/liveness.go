@@ -63,8 +63,7 @@ type LeaderExit struct {
 	LastIndex uint64 `json:"last_index"`
 }
 
-// LeaderExit asks the contacted node whether the leader's process appears to have exited. An older release returns
-// 0A000 (feature_not_supported).
+// LeaderExit asks the contacted node whether the leader's process appears to have exited.
 func (c *AdminClient) LeaderExit(ctx context.Context) (reply LeaderExit, err error) {
 	err = c.call(ctx, AdminLeaderExit, nil, &reply)
 	return reply, err

@@ -10,8 +10,7 @@ import (
 )
 
 // An address can lead to the wrong member, for example after a stale DNS answer. TLS does not prevent that, because
-// nodes may share a certificate. The dialing side therefore checks the node ID in the answer to its handshake, which
-// every release sends.
+// nodes may share a certificate. The dialing side therefore checks the node ID in the answer to its handshake.
 //
 // Invariant: a Raft request for one member never reaches another node, so no node counts twice toward a quorum.
 

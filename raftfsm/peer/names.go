@@ -16,7 +16,7 @@ import (
 // suffix to its name. For any other node, and for a generated name, the ID is the name.
 //
 // The suffix is "~", 12 random hexadecimal digits and 4 check digits. A name may contain "~" too, and the check digits
-// keep a part of it from being taken for a suffix. Earlier releases treat the whole ID as a name.
+// keep a part of it from being taken for a suffix.
 const (
 	suffixRandom = 12
 	suffixLen    = 1 + suffixRandom + 4
@@ -67,7 +67,8 @@ func NameOf(id string) string {
 	return id
 }
 
-// WithNames replaces each ID in a text by its name. It is for the messages of hashicorp/raft and of earlier releases.
+// WithNames replaces each ID in a text by its name. It is for the messages of hashicorp/raft, which another node can
+// pass on.
 func WithNames(text string) string {
 	for i := 0; i < len(text); i++ {
 		for startsWithSuffix(text[i:]) {

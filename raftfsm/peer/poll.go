@@ -53,7 +53,7 @@ func (s *Status) IDAt(addr string) string {
 }
 
 // StatusBrief is like StatusHere, but asks a leader not to query the other nodes for their lag. The request differs
-// only in having a body, which earlier releases ignore.
+// only in having a body.
 func (c *AdminClient) StatusBrief(ctx context.Context) (Status, error) {
 	var own Status
 	err := c.call(ctx, AdminStatus, struct{}{}, &own)
@@ -74,8 +74,7 @@ func (t *Transport) StatusAt(ctx context.Context, addr, cluster string) Status {
 }
 
 // Update copies what a member of the given cluster reports about itself. It returns false unless the report comes
-// from that member while it runs Raft. An earlier release that has lost its data responds with the same ID, but
-// has no cluster.
+// from that member while it runs Raft. A node that has lost its data has no cluster.
 func (n *NodeStatus) Update(cluster string, own *Status) bool {
 	if own.ClusterID != cluster {
 		return false

@@ -28,8 +28,8 @@ const (
 	// prefaceVersion is the version number that is sent in every handshake. This release ignores the peer's number,
 	// because the compatibility of Raft log formats is checked separately.
 	//
-	// The number matters only to release 0.1.0 (version 2) and the build da950c7 (version 3). They refuse a peer
-	// whose version differs from theirs by more than one.
+	// The number matters only to release 0.1.0 (version 2) and the build da950c7 (version 3). They refuse a peer whose
+	// version differs from theirs by more than one, and a node must reach them to find that they are too old.
 	prefaceVersion = 3
 )
 
@@ -217,8 +217,7 @@ func exchange(conn net.Conn, addr string, message []byte) (other Identity, err e
 	return other, err
 }
 
-// Identify returns the identity that the node at addr presents in a new handshake. It is the reliable way to find
-// out whether a node belongs to a cluster: releases up to 0.4.0 omit the cluster ID from Status while they start.
+// Identify returns the identity that the node at addr presents in a new handshake.
 func (t *Transport) Identify(addr string) (Identity, error) {
 	conn, other, err := t.handshake(addr, StreamAdmin, handshakeTimeout)
 	if conn != nil {

@@ -1,50 +1,34 @@
 package session
 
 import (
-	"context"
-	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/engine"
-	"seqd/protocol/sqlstate"
-	"seqd/server/sql/budget"
 )
 
-// mixedCluster is a backend whose cluster has a node of an older release, which ignores the markers of suspensions.
-type mixedCluster struct{ *memory }
+// TestSuspensionOfRelease050 ends a suspension whose cause only release 0.5.0 stores. That release suspended a shuffled
+// sequence in use when a dump moved it backward.
+func TestSuspensionOfRelease050(t *testing.T) {
+	m := newMemory()
+	run := newNode(t, m)
+	run(`CREATE SEQUENCE stopped MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled);
+		CREATE TABLE ids AS SELECT nextval('stopped') AS id FROM generate_series(1, 5)`, "")
 
-func (mixedCluster) RequireFormat(_ context.Context, format uint64) error {
-	if format >= engine.SuspensionFormat {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "old format")
+	tx := engine.Begin(m.Catalog(), engine.PostgresDatabase, nil)
+	for seq := range tx.Database().Sequences {
+		must.OK(t, tx.SetSuspension(seq.OID, engine.SecretInUse))
 	}
-	return nil
-}
+	_, err := m.Commit(t.Context(), 0, tx.Commit())
+	must.OK(t, err)
 
-func TestSuspensionStopsOlderNodes(t *testing.T) {
-	m := mixedCluster{newMemory()}
-	s := openBudgeted(t, m, nil, budget.NewNode(1<<30, 1<<30, 2), 1)
-	s.send(simple(`CREATE EXTENSION seqd_keys; CREATE SEQUENCE k; COMMENT ON SEQUENCE k IS 'seqd_keys: keys=present';
-		CREATE SEQUENCE s MAXVALUE 2000000 WITH (values = shuffled)`),
-		simple("SET check_function_bodies = off"), simple("SELECT setval('k', 1, false), setval('s', 5)"))
-
-	if got := s.send(simple("SELECT last_value FROM s WHERE is_called")); !strings.Contains(got, `DataRow "2000000"`) {
-		t.Errorf("the shuffled sequence is not exhausted: %s", got)
-	}
-
-	k, _ := s.db().Relation(engine.PublicNamespace, "k")
-	set, _ := m.Counters(t.Context(), engine.SequenceID{Database: s.database, Sequence: k.Key().OID})
-	if !set.Suspended() {
-		t.Error("the state machine does not reject calls with a key")
-	}
-}
-
-// TestOlderNodesWouldLoseKeptOffset checks that DROP EXTENSION needs CASCADE until every node can keep the offset.
-func TestOlderNodesWouldLoseKeptOffset(t *testing.T) {
-	s := openBudgeted(t, mixedCluster{newMemory()}, nil, budget.NewNode(1<<30, 1<<30, 2), 1)
-	s.send(simple("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), simple("SELECT seqd.resume_keys('s', skip => 10)"))
-
-	s.send(simple("DO 'BEGIN DROP EXTENSION seqd_keys; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; END'"))
-	if !s.db().HasKeysExtension() {
-		t.Error("the extension was dropped")
-	}
+	run = newNode(t, m)
+	run("SET check_function_bodies = off", "")
+	run("SELECT setval('stopped', 100000000)", "")
+	run("SELECT nextval('stopped')", "ERROR")
+	run("SELECT cause FROM seqd.suspended_sequences", `DataRow "secret_in_use"`)
+	run("SELECT label LIKE '%hidden%' FROM pg_seclabels WHERE objname = 'stopped'", `DataRow "f"`)
+	run("ALTER SEQUENCE stopped RESET (secret)", "")
+	run("SELECT seqd.advance_shuffled('stopped', array_agg(id)) FROM ids", "")
+	run("SELECT seqd.position_of('stopped', nextval('stopped'))", `DataRow "100000005"`)
 }

@@ -110,7 +110,7 @@ func finished(t peer.SyncTimes) time.Duration { return t.Longest }
 func worst(t peer.SyncTimes) time.Duration    { return max(t.Longest, t.Blocked) }
 
 // othersSync returns the time within which enough other voters complete a sync to form a quorum, and false if too few
-// are up. A follower that reports nothing, as older releases do, counts as fast.
+// are up. A follower that reports nothing counts as fast.
 func (t *Tracker) othersSync(withThisNode bool, estimate func(peer.SyncTimes) time.Duration) (time.Duration, bool) {
 	others := t.config.OtherVoters()
 	needed := peer.Quorum(len(others) + 1)

@@ -72,6 +72,8 @@ type Leader struct {
 type Follower struct {
 	Behind     bool // Statements have waited too long for the node to apply a log entry.
 	LacksEntry bool // That entry is not in the node's log.
+	// OldFormat is true if the node has caught up, but its leader has not raised the cluster to engine.BaseFormat.
+	OldFormat bool
 
 	Unreachable   string // The name of a leader whose heartbeats arrive, but which does not answer this node.
 	Complaint     string // The leader's reason why it cannot serve.

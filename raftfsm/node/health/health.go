@@ -24,6 +24,10 @@ type Verdict struct {
 // ChoosingDetail describes a node for which Facts.Choosing is true.
 const ChoosingDetail = "the node is waiting for the other nodes that --join lists"
 
+// oldFormatDetail describes a node for which Follower.OldFormat is true.
+const oldFormatDetail = "the cluster has not switched to data format 13, which this release needs; " +
+	"remove the members that are down, or stop all nodes, upgrade them and start them"
+
 // Of returns the health of a node. The first case that applies decides. The reasons and their order are released.
 func Of(f Facts) Verdict {
 	s := cmp.Or(f.Sample, &noFaults)
@@ -70,6 +74,8 @@ func Of(f Facts) Verdict {
 		return s.explainLapse()
 	case !s.Leads && s.Follower.Behind:
 		return s.cannotServe(peer.ReasonBehind, "this node has not caught up with the leader's Raft log")
+	case !s.Leads && s.Follower.OldFormat:
+		return unavailable(peer.ReasonStarting, oldFormatDetail)
 
 	// The next node may be stopped once this one is healthy, so this one must first be able to take its place.
 	case !f.CaughtUp:
@@ -135,7 +141,8 @@ func (s *Sample) Stranded() bool {
 	case s.Leads:
 		return false
 	case s.Lapse == 0:
-		return f.Behind && f.LacksEntry // If the entry has arrived, the node needs only time to apply it.
+		// If the entry has arrived, the node needs only time to apply it.
+		return f.OldFormat || (f.Behind && f.LacksEntry)
 	default:
 		return f.Unreachable != "" || (f.Complaint == "" && f.NoLeader != "" && !f.Electing)
 	}

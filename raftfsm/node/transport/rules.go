@@ -7,7 +7,8 @@ import (
 )
 
 // This file holds the rules of the Raft paper that hashicorp/raft breaks in its requests. The sender and the receiver
-// both apply them where they can, because the other side may run a release up to 0.6.0, which does not.
+// both apply them where they can, because a member that is upgraded late may still run a release up to 0.6.0, which
+// does not. Such a member stops at the first new entry, but its log must stay correct.
 
 // verifiedCommit returns the highest index that a request may commit. The request shows that the follower's log matches
 // the leader's only up to its own last entry (Figure 2, AppendEntries, step 5). The library commits up to the

@@ -457,7 +457,7 @@ func (s *executor) keysStillFit(t *engine.Table) (err error) {
 func declaredType(c *engine.Column) pgtypes.OID { return pgtypes.OID(cmp.Or(c.Domain, c.Type)) }
 
 // deleteColumns stores the column list of ON DELETE SET NULL or SET DEFAULT. A list of all columns has no effect and
-// is not stored, so that it can be used in a cluster with older nodes.
+// is not stored.
 func deleteColumns(t *engine.Table, c *parser.Constraint, made *engine.Constraint) error {
 	numbers, err := foreignColumns(t, c.OnDeleteColumns)
 	if err != nil || numbers == nil {

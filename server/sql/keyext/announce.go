@@ -34,7 +34,7 @@ func CutAnnouncement(text string) (comment string, keys engine.DumpedKeys) {
 }
 
 // A dump without a schema has no comments. A sequence whose keys are suspended or have an offset therefore also gets a
-// last row in sequence_keys, whose key is the announcement. PostgreSQL and older releases load it as an unused key.
+// last row in sequence_keys, whose key is the announcement. PostgreSQL loads it as an unused key.
 
 // AnnouncedByKey returns the announcement that a key stands for, or zero keys if it is an ordinary key.
 func AnnouncedByKey(key string) engine.DumpedKeys {

@@ -16,8 +16,8 @@ import (
 //	JSON_ARRAY([value, … NULL ON NULL] RETURNING JSONB)
 //
 // ParseSQLJSON translates them in the text, and not only in the tree, because views and other objects store their text.
-// They can then be used by sessions that report version 15, by older releases, and in dumps.
-// The forms are unsupported in generated columns, indexes and quoted function bodies.
+// They can then be used by sessions that report version 15, and in dumps. The forms are unsupported in generated
+// columns, indexes and quoted function bodies.
 
 // maxCallArgs is the maximum number of arguments of a function. The SQL/JSON forms have no such limit.
 const maxCallArgs = 100

@@ -47,7 +47,7 @@ func (h Health) String() string {
 	return h.Level.String() + ": " + oneLine(text)
 }
 
-// oneLine prepares a node's report for the output. An earlier release reports IDs in place of names.
+// oneLine prepares a node's report for the output. A message of hashicorp/raft has IDs in place of names.
 func oneLine(text string) string { return strings.Join(strings.Fields(peer.WithNames(text)), " ") }
 
 func (h *Health) add(level Level, format string, args ...any) {
@@ -186,7 +186,7 @@ func (v *View) differences() []string {
 // and confirmation is the error from the leader's check of its quorum.
 func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	// Only the node decides whether it is unavailable, so that all signals agree. A symptom that it tolerates, such as
-	// an election, is a degradation. An older release gives no complete answer, so its symptoms decide.
+	// an election, is a degradation.
 	symptom := Unavailable
 	if v.Own != nil && v.Own.OK() {
 		symptom = Degraded
