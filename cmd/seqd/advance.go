@@ -7,6 +7,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/advance"
 )
@@ -106,11 +108,7 @@ func readInput(name string, stdin io.Reader) ([]byte, error) {
 // problems.
 func writeAdvanceReport(c *config.Advance, r *advance.Report, out, errOut io.Writer) error {
 	if c.PrometheusFile != "" {
-		err := writeFile(c.PrometheusFile, func(w io.Writer) error {
-			_, err := io.WriteString(w, r.Prometheus(time.Now()))
-			return err
-		})
-		if err != nil {
+		if err := prometheus.WriteToTextfile(c.PrometheusFile, r.Metrics(time.Now())); err != nil {
 			return fmt.Errorf("--prometheus-file %s: %w", c.PrometheusFile, err)
 		}
 		if r.Complete() && !r.Found() {

@@ -355,7 +355,7 @@ func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 	}
 
 	file := advanceFile(ids, a, a, plainEntry)
-	wantMetrics(file, 1, "seqd_advance_up 1", "seqd_advance_timestamp_seconds 1.", `name="public.s",kind=""} 1`)
+	wantMetrics(file, 1, "seqd_advance_up 1", "seqd_advance_timestamp_seconds 1.", `kind="",name="public.s"} 1`)
 	wantMetrics(advanceFile(&tooltest.Database{T: t, Port: ids.Port, Name: "lost"}, a, a, plainEntry),
 		1, `database="lost"`)
 	wantMetrics(file+".typo", 2, "seqd_advance_up 0")

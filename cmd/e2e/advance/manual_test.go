@@ -95,7 +95,7 @@ func TestAdvancePage(t *testing.T) {
 	c.followTranscript(advancePage, "Checking")
 	metrics := c.run(c.localize(commandsOf(t, advancePage, "Checking")[0]), "cat seqd-advance.prom")
 	tooltest.WantLine(t, metrics, "seqd_advance_up 1")
-	tooltest.WantLine(t, metrics, `seqd_advance_ahead{database="postgres",name="public.orders",kind="plain"} 0`)
+	tooltest.WantLine(t, metrics, `seqd_advance_ahead{database="postgres",kind="plain",name="public.orders"} 0`)
 
 	for call, want := range map[string]int64{
 		"nextval('orders')":                     1000413,

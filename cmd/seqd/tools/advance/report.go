@@ -11,8 +11,9 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/cmd/seqd/tools/promtext"
 )
 
 // Report is the outcome of a run. Its JSON form is part of the command's interface.
@@ -315,27 +316,37 @@ func (r *Report) WriteJSON(out io.Writer) error {
 	return encoder.Encode(whole)
 }
 
-// Gauges lists the name and the help text of each metric, in the order of the output.
-var Gauges = [][2]string{
+// Gauges lists the name, the help text and the labels of each metric.
+var Gauges = [][]string{
 	{"up", "Whether everything in the file could be checked (1) or not (0)."},
-	{"ahead", "Whether a stored ID is ahead of this sequence or counter, or seqd lacks it (1), or not (0)."},
+	{
+		"ahead", "Whether a stored ID is ahead of this sequence or counter, or seqd lacks it (1), or not (0).",
+		"database", "name", "kind",
+	},
 	{"timestamp_seconds", "Time at which the last check ended, as a Unix timestamp."},
 }
 
-// Prometheus returns the result of a check in the text format of Prometheus.
-func (r *Report) Prometheus(now time.Time) string {
-	number := map[bool]float64{false: 0, true: 1}
+// Metrics returns the result of a check as metrics.
+func (r *Report) Metrics(now time.Time) prometheus.Gatherer {
+	registry := prometheus.NewRegistry()
+	gauges := map[string]*prometheus.GaugeVec{}
+	for _, g := range Gauges {
+		gauges[g[0]] = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_advance_" + g[0], Help: g[1]}, g[2:])
+		registry.MustRegister(gauges[g[0]])
+	}
 
-	m := promtext.Samples{}
-	m.Add("up", number[r.Complete()])
-	m.Add("timestamp_seconds", float64(now.Unix()))
+	number := map[bool]float64{false: 0, true: 1}
+	gauges["up"].WithLabelValues().Set(number[r.Complete()])
+	gauges["timestamp_seconds"].WithLabelValues().Set(float64(now.Unix()))
 
 	for _, result := range r.Results {
 		if result.isBehind() || result.Status == OK {
-			m.Add("ahead", number[result.isBehind()],
-				"database", result.Database, "name", result.Name, "kind", result.Kind)
+			labels := []string{pgsql.Printable(result.Database), pgsql.Printable(result.Name), result.Kind}
+			if ahead := gauges["ahead"].WithLabelValues(labels...); result.isBehind() {
+				ahead.Set(1)
+			}
 		}
 	}
 
-	return m.Text("seqd_advance_", Gauges)
+	return registry
 }

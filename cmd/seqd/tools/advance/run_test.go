@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/sqltest"
@@ -332,7 +336,12 @@ func TestCheckNoticesSilence(t *testing.T) {
 	report := l.run(o, plain("s", "SELECT 0")+plain("u", "SELECT 0"),
 		"error: s, u: seqd has not answered for 1s", "The check is incomplete.")
 
-	metrics := report.Prometheus(time.Unix(1234, 0))
+	file := filepath.Join(t.TempDir(), "advance.prom")
+	must.OK(t, prometheus.WriteToTextfile(file, report.Metrics(time.Unix(1234, 0))))
+	content, err := os.ReadFile(file)
+	must.OK(t, err)
+
+	metrics := string(content)
 	if !strings.Contains(metrics, "\nseqd_advance_up 0\n") ||
 		!strings.Contains(metrics, "\nseqd_advance_timestamp_seconds 1234\n") {
 		t.Errorf("the metrics are:\n%s", metrics)

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/server/session/sessiontest"
@@ -30,7 +33,9 @@ func TestLabelSurvivesFailover(t *testing.T) {
 
 	for up, r := range map[string]*Report{"1": answered, "0": failed} {
 		want := `seqd_doctor_up{database="postgres on ` + down + ":" + port + `"} ` + up
-		if got := Prometheus([]*Report{r}); !strings.Contains(got, want) {
+		file := filepath.Join(t.TempDir(), "doctor.prom")
+		must.OK(t, prometheus.WriteToTextfile(file, Metrics([]*Report{r})))
+		if got, _ := os.ReadFile(file); !strings.Contains(string(got), want) {
 			t.Errorf("the metrics lack %s:\n%s%s", want, got, r.Error)
 		}
 	}
