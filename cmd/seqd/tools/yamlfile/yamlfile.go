@@ -59,11 +59,14 @@ func syntaxError(text []byte, err error) error {
 }
 
 // Invisible returns a clause to append to an error if a line has an invisible character or is indented with a tab, and
-// "" otherwise. It skips comments, and the lines before the given one.
+// "" otherwise. It skips comments, and the tabs before the line from, which the parser has accepted.
 func Invisible(text []byte, from int) string {
 	for i, line := range strings.Split(string(text), "\n") {
 		line = strings.TrimLeft(strings.TrimRight(line, " \t\r"), " ")
-		if found := phrase.DescribeInvisible(line); found != "" && i+1 >= from && line[0] != '#' {
+		if i+1 < from {
+			line = strings.TrimLeft(line, " \t")
+		}
+		if found := phrase.DescribeInvisible(line); found != "" && line[0] != '#' {
 			return fmt.Sprintf("; line %d %s, so remove that character, or replace it with an ordinary space", i+1, found)
 		}
 	}

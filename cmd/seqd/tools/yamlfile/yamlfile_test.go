@@ -65,11 +65,12 @@ func TestRead(t *testing.T) {
 
 func TestSyntaxErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"```yaml\nx: {}\n```":          "invalid YAML: found character that cannot start any token; check",
-		"x:\n\ta: 1":                   "near line 2: found character that cannot start any token; line 2 begins with a tab",
-		"x: 1\ny: “a: b”":              "near line 2: mapping values are not allowed in this context; check the indentation, and put each value that has special characters in plain single quotes",
-		"x: 1\n\x1a":                   "line 2 begins with an invisible character (U+001A)",
-		"x: a\u00a0b\ny: *\n# \u00a0c": "; check the indentation",
+		"```yaml\nx: {}\n```":             "invalid YAML: found character that cannot start any token; check",
+		"x:\n\ta: 1":                      "near line 2: found character that cannot start any token; line 2 begins with a tab",
+		"x: 1\ny: “a: b”":                 "near line 2: mapping values are not allowed in this context; check the indentation, and put each value that has special characters in plain single quotes",
+		"x: 1\n\x1a":                      "line 2 begins with an invisible character (U+001A)",
+		"x:\u00a0a\ny: 1":                 "line 1 contains a no-break space",
+		"x: |\n a\n \tb\ny: *\n# \u00a0c": "; check the indentation",
 	} {
 		if got := entriesOfX(text); !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", text, got, want)
