@@ -46,13 +46,19 @@ var (
 // rules maps a command's name to the rules that follow its flags. They are too long for its help.
 var rules = map[string]string{"run": runRules, "bench": benchRules}
 
+// encodings describes how all commands read text files.
+const encodings = `
+Text files must be UTF-8, or UTF-16 with a byte order mark. An SQL script can also declare another ` + "`client_encoding`" + `.
+The files of libpq and PEM files can have any bytes that psql accepts.
+`
+
 // Metric describes a Prometheus metric. Labels is a comma-separated list.
 type Metric struct{ Name, Labels, Help string }
 
 // Reference returns the content of docs/reference.md.
 func Reference(root config.Command, metrics []Metric) string {
 	var b strings.Builder
-	b.WriteString(referenceHead + wrap(markdown(precedence), ""))
+	b.WriteString(referenceHead + wrap(markdown(precedence), "") + encodings)
 
 	serve := root.Commands[0]
 	referenceSection(&b, serve, config.Command{})

@@ -14,7 +14,7 @@ Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min
 func (*Run) Help() string {
 	return `The command finds the server through DATABASE_URL and libpq's variables, as in "seqd run --init schema.sql -- pytest". The server keeps nothing, and ignores the configuration of "seqd serve".
 
-The exit status is that of the command. It is 125 if the server fails, 126 if the command cannot be run, and 127 if it is not found.`
+The exit status is that of the command. It is 125 if the server fails or a .env file cannot be decoded, 126 if the command cannot be run, and 127 if it is not found.`
 }
 
 // Help returns the detailed description of the command.
