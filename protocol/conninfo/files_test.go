@@ -38,7 +38,8 @@ func TestEncodingsOfFiles(t *testing.T) {
 
 	for name, text := range files {
 		must.OK(t, os.WriteFile(name, []byte(wide(text)), 0o600))
-		if _, err := Parse("service=s"); err == nil || !strings.Contains(err.Error(), name+": line 1: the file contains a zero") {
+		_, err := Parse("service=s")
+		if err == nil || !strings.Contains(err.Error(), name+": line 1: the file contains a zero") {
 			t.Errorf("%s in UTF-16 without a mark: got %v", name, err)
 		}
 

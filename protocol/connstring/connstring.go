@@ -63,8 +63,8 @@ func Reason(err error) string {
 	return "syntax error"
 }
 
-// CheckInvisible returns an error if text has an invisible character outside quotes and passwords. A no-break space from
-// a web page looks like a separator, but joins two parameters, so that the second silently keeps its default.
+// CheckInvisible returns an error if text has an invisible character outside quotes and passwords. A no-break space
+// from a web page looks like a separator, but joins two parameters, so that the second silently keeps its default.
 func CheckInvisible(text string) error {
 	for _, c := range verbatim.ReplaceAllString(text, "$1") {
 		if phrase.IsInvisible(c) && !strings.ContainsRune(" \t\n\v\f\r", c) {

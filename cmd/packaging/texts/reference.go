@@ -47,10 +47,8 @@ var (
 var rules = map[string]string{"run": runRules, "bench": benchRules}
 
 // encodings describes how all commands read text files.
-const encodings = `
-Text files must be UTF-8, or UTF-16 with a byte order mark. An SQL script can also declare another ` + "`client_encoding`" + `.
-The files of libpq and PEM files can have any bytes that psql accepts.
-`
+const encodings = "\nText files must be UTF-8, or UTF-16 with a byte order mark. An SQL script can also declare another\n" +
+	"`client_encoding`. PEM files and libpq's files can also have other bytes, as for psql.\n"
 
 // Metric describes a Prometheus metric. Labels is a comma-separated list.
 type Metric struct{ Name, Labels, Help string }

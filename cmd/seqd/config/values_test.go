@@ -70,6 +70,18 @@ func TestEquivalentFiles(t *testing.T) {
 	}
 }
 
+func TestLatin1PasswordIsRejected(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(path, []byte("f\xfcr\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	_, _, err := parse(t, "--password-file", path)
+	if err == nil || !strings.Contains(err.Error(), path+": line 1: the text is not UTF-8") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // TestEmptyIsNotSet checks that an empty key or environment variable counts as unset.
 func TestEmptyIsNotSet(t *testing.T) {
 	t.Setenv("SEQD_MAX_CONNECTIONS", "")

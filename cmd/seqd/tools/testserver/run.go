@@ -59,7 +59,8 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
 	files, err := readDotenv(cmp.Or(dir, "."))
 	if err != nil {
-		fmt.Fprintf(errOut, "seqd: %v\nseqd: that file may lead to a real server, so %q was not run; fix or rename it\n", err, words[0])
+		fmt.Fprintf(errOut, "seqd: %v\nseqd: that file may lead to a real server, so %q was not run; fix or rename it\n",
+			err, words[0])
 		return exitServerFailed
 	}
 

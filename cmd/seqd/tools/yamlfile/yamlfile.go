@@ -67,7 +67,8 @@ func Invisible(text []byte, from int) string {
 			line = strings.TrimLeft(line, " \t")
 		}
 		if found := phrase.DescribeInvisible(line); found != "" && line[0] != '#' {
-			return fmt.Sprintf("; line %d %s, so remove that character, or replace it with an ordinary space", i+1, found)
+			return fmt.Sprintf("; line %d %s, so remove that character, or replace it with an ordinary space",
+				i+1, found)
 		}
 	}
 
