@@ -52,11 +52,9 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	time.AfterFunc(100*time.Millisecond, func() { close(proceed) }) // A reservation that does not wait is faster.
 	first := next(t, n.Sequence(id))
 
-	eventually(t, "the commit", func() bool {
-		now, _, _ := n.fsm.Sequence(id)
-		return now.Version != def.Version
-	})
-
+	if now, _, _ := n.fsm.Sequence(id); now.Version == def.Version {
+		t.Error("a reservation has overtaken the commit")
+	}
 	if pos, _ := n.Replicated(id); pos.State.LastValue < first {
 		t.Errorf("the sequence has returned %d, and is now at %d", first, pos.State.LastValue)
 	}

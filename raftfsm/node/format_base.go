@@ -2,12 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/peer"
 )
@@ -23,6 +24,10 @@ import (
 //     earlier release can still open its data directory.
 //  4. An old node that starts later stops at the first entry of BaseFormat, as every release does at a newer entry. It
 //     catches up once it is upgraded.
+
+// ErrOldMember is wrapped in the error with which a node exits under rule 3. Its text is the remedy.
+var ErrOldMember = errors.New("stop all nodes, upgrade them and start them, " +
+	"or upgrade every node to 1.1.0 first (see docs/upgrading.md#older-clusters)")
 
 // belowBaseFormat reports whether this node has yet to apply the entry of rule 1.
 func (n *Node) belowBaseFormat() bool { return n.Format() < n.config.baseFormat() }
@@ -100,10 +105,8 @@ func (n *Node) checkFormats(answers ...answer) error {
 
 	for _, a := range answers {
 		if a.status.Version < base {
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
-				"node %s supports only data formats up to %d, but this release needs format %d; "+
-					"stop all nodes, upgrade them and start them, or upgrade every node to 1.1.0 first (see docs/upgrading.md)",
-				peer.Name(a.status.Node, a.addr), a.status.Version, base)
+			return fmt.Errorf("node %s supports only data formats up to %d, but this release needs format %d; %w",
+				peer.Name(a.status.Node, a.addr), a.status.Version, base, ErrOldMember)
 		}
 	}
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,8 @@ func (x *testCluster) killAll() {
 
 func wantTooOld(t *testing.T, err error) {
 	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), "supports only data formats up to 11, but this release needs") {
+	if !errors.Is(err, ErrOldMember) ||
+		!strings.Contains(err.Error(), "supports only data formats up to 11, but this release needs") {
 		t.Errorf("got %v, want an error about the other node's format", err)
 	}
 }

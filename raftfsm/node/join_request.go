@@ -65,7 +65,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	}
 
 	if err := n.checkFormats(answer{r.Addr, status}); err != nil {
-		return reply, err
+		return reply, sqlstate.Errorf(sqlstate.FeatureNotSupported, "%w", err)
 	}
 
 	reply.Cluster = status.ClusterID
