@@ -61,8 +61,7 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 		seqd(none, "doctor", "--prometheus", dsn)
 		seqd(none, "doctor", "--json", dsn)
 		seqd("SEQD_SYNC_FROM="+dsn, "sync", "--to", dsn)
-		seqd(none, "feed", "--once", "--from", dsn, "--to", dsn)
-		seqd(none, "return", "--to", dsn)
+		seqd(none, "return", "--from", dsn, "--to", dsn)
 		seqd(none, "bench", dsn, "--json", "-", "--rounds", "1", "--duration", "10ms")
 	}
 

@@ -12,9 +12,9 @@ import (
 
 // examiners matches the source files of the commands that work on users' databases.
 var examiners = regexp.MustCompile(
-	`^cmd/seqd/(tools/(advance|doctor|feed|seqsync|pginspect)/|(advance|doctor|feed|sync|grants)\w*\.go$)`)
+	`^cmd/seqd/(tools/(advance|detach|doctor|seqsync|pginspect)/|(advance|doctor|return|sync|grants)\w*\.go$)`)
 
-// TestToolsUseOneSQLLayer checks that seqd advance, doctor, sync, feed and return connect only through pgclient, which
+// TestToolsUseOneSQLLayer checks that seqd advance, doctor, sync and return connect only through pgclient, which
 // accepts only pgsql.Text, and that only pgsql turns a variable into such text.
 func TestToolsUseOneSQLLayer(t *testing.T) {
 	goFiles(t, func(name string, source []byte) {

@@ -39,7 +39,7 @@ func runCluster(c *config.Cluster, out io.Writer) error {
 	case *config.Snapshot:
 		err = snapshot(ctx, node, out)
 	case *config.Detach:
-		err = detach(ctx, node, out)
+		err = detachArchive(ctx, node, out)
 	case *config.Remove:
 		err = remove(ctx, node, command.ID, out)
 	case *config.Transfer:
@@ -82,8 +82,8 @@ func snapshot(ctx context.Context, node *peer.AdminClient, out io.Writer) error 
 	return err
 }
 
-// detach runs "seqd cluster detach".
-func detach(ctx context.Context, node *peer.AdminClient, out io.Writer) error {
+// detachArchive runs "seqd cluster detach".
+func detachArchive(ctx context.Context, node *peer.AdminClient, out io.Writer) error {
 	reply, err := node.Detach(ctx)
 	if err != nil {
 		return err

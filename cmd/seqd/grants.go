@@ -6,7 +6,6 @@ import (
 	"io"
 	"strings"
 
-	"seqd/cmd/seqd/tools/feed"
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
@@ -100,18 +99,4 @@ func doctorGrants(fix bool) grantFunc {
 		change, notes, err := r.GrantsToAlter(ctx, conn)
 		return append(sql, change...), notes, err
 	}
-}
-
-// feedGrants lists the databases in which "seqd feed" and "seqd return" need privileges. These are the seqd server
-// given by --from, if any, and each database given by --to.
-func feedGrants(from string, to []string) (all []grantTarget) {
-	if from != "" {
-		all = append(all, grantTarget{from, feed.SourcePrivileges})
-	}
-
-	for _, dsn := range to {
-		all = append(all, grantTarget{dsn, feed.TargetPrivileges})
-	}
-
-	return all
 }

@@ -18,7 +18,7 @@ This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the c
   1. Stop the old cluster and its clients. Make sure that lost nodes cannot come back.
   2. Start the new cluster, and repeat the lost changes. %sStart this node with %s, and any others with empty data directories.
      The data lacks all later DDL and setval calls. Repeat them now, because they can move a sequence back.
-  3. Advance and resume the sequences. Users of worker IDs or seqd feed have extra steps. Otherwise, run:
+  3. Advance and resume the sequences. Users of worker IDs have extra steps. Otherwise, run:
        seqd advance ids.yaml --resume
      The file says where your IDs are stored; "seqd advance --draft DSN" prints a first draft.
      When the hold has ended, start the clients, and take a new backup.

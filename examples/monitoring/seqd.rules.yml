@@ -311,27 +311,6 @@ groups:
           summary: "{{ $labels.instance }} is returning {{ $value | humanize }} errors per second to clients"
           runbook: docs/runbook.md#high-error-rate
 
-      - alert: SeqdFeedOverlap
-        # A counter would miss an overlap that seqd feed finds before its first scrape.
-        expr: time() - max by (job, namespace) (seqd_feed_last_overlap_timestamp_seconds > 0) < 3600
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.job }}: seqd feed has found overlapping ID ranges"
-          description: Two databases may have generated the same IDs. The log of seqd feed names the sequences and the values.
-          runbook: docs/runbook.md#feed-alerts
-
-      - alert: SeqdFeedUnhealthy
-        # The second condition covers the case that no instance of seqd feed reports metrics.
-        expr: |
-          max by (job, namespace) (seqd_feed_healthy) == 0
-          or max by (job, namespace) (last_over_time(seqd_feed_healthy[1d])) unless on (job, namespace) seqd_feed_healthy
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.job }}: seqd feed is down, is failing, or has too few values in reserve"
-          description: Inserts fail when a database has used up its block of values.
-          runbook: docs/runbook.md#feed-alerts
-
       - alert: SeqdStoredIDsAhead
         # This rule and the next use the file that seqd advance --check --prometheus-file writes for node_exporter.
         expr: seqd_advance_ahead == 1

@@ -318,9 +318,9 @@ func TestPoolIsStillInUse(t *testing.T) {
 func TestFedSequenceHasNoPool(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, queue+"ALTER SEQUENCE t_id_seq INCREMENT 50")
+	shop := tooltest.InPostgres(t, queue+`ALTER SEQUENCE t_id_seq INCREMENT 50 MAXVALUE 1000050;
+COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":1,"last":1000050,"start":1,"min":1,"max":2147483647}'`)
 	ids := tooltest.InSeqd(t, "CREATE SEQUENCE s")
-	tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN(), "--to", shop.DSN())
 
 	tooltest.Seqd(t, 0, "advance", advanceFile(ids, shop, shop, plainEntry))
 	ids.WantNext(map[string]int64{"s": shop.Number("SELECT max_value + 1 FROM pg_sequences")})

@@ -272,11 +272,6 @@ func (c *company) followProcedure(command string) {
 	c.start("data")
 	c.followChecks("Repeating the lost changes")
 
-	// The step for seqd feed needs a sequence with the same name.
-	c.eu.Exec("ALTER SEQUENCE orders_id_seq RENAME TO orders_next; ALTER TABLE orders RENAME TO all_orders; ALTER SEQUENCE orders_next RENAME TO orders")
-	tooltest.WantLine(t, c.run(c.localize(commandsOf(t, restorePage, "Restoring with seqd feed")[0])), "stay held")
-	c.eu.Exec("DROP SEQUENCE orders CASCADE; ALTER TABLE all_orders RENAME TO orders")
-
 	c.ids.Exec(manual.Code(t, "docs/worker-ids.md", "After a restore")[0])
 	c.followTranscript(restorePage, restoreSection)
 	c.followChecks("3. Advance and resume the sequences")

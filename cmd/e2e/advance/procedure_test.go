@@ -11,21 +11,9 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/tooltest"
 )
-
-const companySequences = `
-CREATE EXTENSION seqd_keys; CREATE SEQUENCE orders_id_seq; CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE events WITH (values = time);
-CREATE SEQUENCE tickets MINVALUE 1000000 MAXVALUE 9999999 WITH (values = shuffled);
-CREATE TABLE counters (name text PRIMARY KEY, last bigint NOT NULL); INSERT INTO counters VALUES ('receipts', 0);
-CREATE TABLE snowflake_time (number bigint PRIMARY KEY, reserved bigint NOT NULL)`
-
-const companyTables = `
-CREATE TABLE orders (id bigserial PRIMARY KEY); CREATE TABLE events (id bigint PRIMARY KEY); CREATE TABLE tickets (id bigint PRIMARY KEY);
-CREATE TABLE receipts (number bigint PRIMARY KEY); CREATE TABLE messages (number bigint PRIMARY KEY, room text DEFAULT ` + oddKey + `);
-CREATE TABLE documents (id text PRIMARY KEY, number_key text NOT NULL, number bigint, UNIQUE (number_key, number))`
 
 // oddKey needs quoting in SQL, in an array, in psql and in COPY.
 const oddKey = `E'it''s "ü", \\.\n\t:ids $$'`
@@ -37,19 +25,6 @@ type company struct {
 	server      *seqdserver.Server
 	ids, eu, us *tooltest.Database
 	documents   []*tooltest.Database // The database of each document, by ID.
-}
-
-func newCompany(t *testing.T) *company {
-	c := &company{
-		t:    t,
-		dir:  t.TempDir(),
-		node: ports.AddrForTest(t),
-		eu:   tooltest.InPostgres(t, companyTables),
-		us:   tooltest.InPostgres(t, companyTables),
-	}
-	c.start("old")
-	c.ids.Exec(companySequences)
-	return c
 }
 
 func (c *company) start(dataDir string) {
@@ -120,40 +95,6 @@ func (c *company) wantGapless() {
 			if n != int64(1000+i) {
 				c.t.Fatalf("key %q has a gap or a duplicate: %v", key, list)
 			}
-		}
-	}
-}
-
-// TestFeedAfterHold follows the advice of seqd sync for a counter of seqd feed that is newer than the backup.
-func TestFeedAfterHold(t *testing.T) {
-	t.Parallel()
-
-	c := newCompany(t)
-	const feed = `seqd feed --once --from "$IDS" --to "$EU" --to "$US" --block 100000000`
-	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
-
-	for _, db := range []*tooltest.Database{c.eu, c.us} {
-		db.Exec("CREATE TABLE parcels (id bigserial PRIMARY KEY)")
-	}
-
-	c.run(feed)
-	must.OK(t, c.server.Kill9())
-	c.start("data")
-
-	for _, db := range []*tooltest.Database{c.eu, c.us} {
-		tooltest.WantLine(t, tooltest.Sync(db, c.ids, 1, "--except", "events,tickets,invoices"),
-			"parcels_id_seq", "During a hold, use --except")
-		tooltest.Sync(db, c.ids, 0, "--except", "events,tickets,invoices,parcels_id_seq")
-	}
-
-	c.ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
-	c.run(feed)
-
-	for _, name := range []string{"orders_id_seq", "parcels_id_seq"} {
-		const end = "SELECT max_value FROM pg_sequences WHERE sequencename = $1"
-		next := c.ids.Number("SELECT nextval('" + name + "')")
-		if next <= max(c.eu.Number(end, name), c.us.Number(end, name)) {
-			t.Errorf("%s returns %d, which seqd feed has assigned", name, next)
 		}
 	}
 }

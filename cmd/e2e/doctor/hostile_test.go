@@ -126,7 +126,6 @@ func (h hostileServer) reads() (report string) {
 	}
 
 	h.advisesOnce(h.run("sync", "--check", "--from", h.dsn, "--to", h.copy))
-	h.contains(h.run("feed", "--dry-run", "--from", h.ids, "--to", h.dsn), "as a superuser")
 	h.run("doctor", "--widen", "trap.parted_id_seq", h.dsn)
 	return out
 }
@@ -173,19 +172,30 @@ func (h hostileServer) fixes() {
 
 func (h hostileServer) writes() {
 	h.run("sync", "--from", h.dsn, "--to", h.copy)
-	h.run("feed", "--once", "--from", h.ids, "--to", h.dsn)
-	const fed = "SELECT count(*) FROM pg_description WHERE description LIKE '%seqd feed%'"
-	h.run("feed", "--once", "--only", "s*.*", "--from", h.ids, "--to", h.dsn)
-	h.expect(fed, "7")
+
+	// Mark the sequences outside public as fed. The comment of public.noted has a Note whose key contains SQL.
+	h.conn.Exec(`SET hostile.setup = on; DO $$ DECLARE s record; BEGIN
+  FOR s IN SELECT seqrelid::regclass AS name, seqmin, seqmax FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid
+    WHERE relnamespace <> 'public'::regnamespace LOOP
+    EXECUTE format('COMMENT ON SEQUENCE %s IS %L', s.name, 'seqd feed: ' ||
+      json_build_object('first', s.seqmin, 'last', s.seqmax, 'start', s.seqmin, 'min', s.seqmin, 'max', s.seqmax));
+  END LOOP;
+END $$`)
+
+	const fed = `SELECT count(*) FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid
+WHERE relnamespace::regnamespace::text LIKE '"s%' AND obj_description(seqrelid, 'pg_class') LIKE '%seqd feed%'`
+	h.contains(h.run("return", "--only", "trap.*", "--to", h.dsn), "as a superuser")
+	h.contains(h.run("return", "--only", "noted", "--shard", "1/2", "--from", h.ids, "--to", h.dsn), "no record")
+	h.expect(fed, "3")
 	h.run("return", "--only", "s*.*", "--to", h.dsn)
-	h.expect(fed, "4")
+	h.expect(fed, "0")
 }
 
 func (h hostileServer) eventTrigger() {
 	h.conn.Exec(`SELECT setval('public.busy_id_seq', 30000); CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION evil.on_ddl()`)
 	const refusal = "event triggers as a superuser"
 	h.contains(h.run("doctor", "--fix", "--yes", h.dsn), refusal)
-	h.contains(h.run("feed", "--once", "--only", "s*.*", "--from", h.ids, "--to", h.dsn), refusal)
+	h.contains(h.run("return", "--only", "noted", "--to", h.dsn), refusal)
 	h.run("sync", "--from", h.copy, "--to", h.dsn)
 	h.conn.Exec("DROP EVENT TRIGGER e")
 }

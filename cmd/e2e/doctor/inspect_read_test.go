@@ -232,7 +232,7 @@ DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VAL
 		"moved.c.id furthest 35 collides 35..35")
 }
 
-// inspectMoving reads a sequence while another session moves it from block to block, as seqd feed does.
+// inspectMoving reads a sequence while another session moves it from one range of values to the next.
 func inspectMoving(d inspectedDatabase) {
 	d.admin.Exec("CREATE SEQUENCE s MAXVALUE 10")
 	mover := sqltest.Connect(d.T, d.dsn)
@@ -248,7 +248,7 @@ func inspectMoving(d inspectedDatabase) {
 
 	for last := false; !last; {
 		last = len(moved) > 0
-		db, err := pginspect.ReadSequences(d.Context(), d.conn)
+		db, err := pginspect.Read(d.Context(), d.conn)
 		must.OK(d, err)
 		if s := db.Sequences[0]; (s.Read && s.Last != s.Start) || (!s.Read && (last || len(db.Unread) != 1)) {
 			d.Errorf("the block %d to %d has the position %d; read: %t; unread: %v",

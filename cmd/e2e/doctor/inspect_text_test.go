@@ -99,7 +99,7 @@ CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`,
 	s := db.Sequences[0]
 	must.OK(d, d.conn.Transact(d.Context(), time.Second, func(tx pgclient.Tx) error {
 		must.OK(d, tx.QueryRow(d.Context(), "SELECT setval("+s.Literal()+", 5)").Scan(new(int64)))
-		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!", nil))
+		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!"))
 	}))
 
 	if got := d.admin.Rows(fmt.Sprintf("SELECT obj_description(%d, 'pg_class')", s.OID)).First(); got != name+"!" {

@@ -42,8 +42,7 @@ type reader struct {
 // job is a command that runs in the background.
 type job struct {
 	command, log string
-	ready        *regexp.Regexp // It matches the log once the job has started.
-	pid          int            // It is 0 after the job was stopped.
+	pid          int // It is 0 after the job was stopped.
 }
 
 func newReader(t *testing.T) *reader {
@@ -74,7 +73,7 @@ func newReader(t *testing.T) *reader {
 		_ = shell.Wait()
 	})
 
-	r.standard = &job{command: "exec seqd --data-dir " + filepath.Join(r.scratch, "data"), ready: serverReady}
+	r.standard = &job{command: "exec seqd --data-dir " + filepath.Join(r.scratch, "data")}
 	r.start(r.standard)
 	return r
 }
@@ -138,13 +137,14 @@ func (r *reader) running() []*job {
 	return slices.DeleteFunc(append([]*job{r.standard}, r.jobs...), func(j *job) bool { return j == nil || j.pid == 0 })
 }
 
-var serverReady, feedReady = regexp.MustCompile(`ready:|psql -h`), regexp.MustCompile(`\n`)
+// serverReady matches the log of a server that has started.
+var serverReady = regexp.MustCompile(`ready:|psql -h`)
 
 func (r *reader) awaitServers() {
 	for _, j := range r.running() {
 		for deadline := time.Now().Add(seqdserver.StartTimeout); ; time.Sleep(10 * time.Millisecond) {
 			gone := syscall.Kill(j.pid, 0) != nil
-			if j.ready.MatchString(r.read(j.log)) {
+			if serverReady.MatchString(r.read(j.log)) {
 				break
 			}
 			if gone || time.Now().After(deadline) {
@@ -255,7 +255,7 @@ var (
 	// seqdCommand matches a command of seqd, after any variables. Its groups are the variables and the first argument.
 	seqdCommand = regexp.MustCompile(
 		`^((?:\w+=(?:'[^']*'|"[^"]*"|[^\s'"])*\s+(?:\\\n\s*)?)*)seqd(?:\s+(?:\\\n\s*)?(\S+)|$)`)
-	exitsSoon   = regexp.MustCompile(`\s(--(help|version|once|dry-run|print-grants)|-h)\b`)
+	exitsSoon   = regexp.MustCompile(`\s(--(help|version|dry-run|print-grants)|-h)\b`)
 	lineEnd     = regexp.MustCompile(`(\s+&)?(\s+#[^'"\n]*)?\s*$`)
 	psqlCommand = regexp.MustCompile(`^(\w+=('[^']*'|\S*)\s+)*psql\b`)
 	psqlInput   = regexp.MustCompile(`\s(-[A-Za-z]*[cfl]\b|--(command|file|list))|[<>|;&]`)
@@ -267,16 +267,10 @@ var (
 func (r *reader) command(e entry, notes map[string]string) {
 	line := lineEnd.ReplaceAllString(e.typed, "")
 	if m := seqdCommand.FindStringSubmatch(line); m != nil && !exitsSoon.MatchString(line) {
-		server := m[2] == "" || m[2] == "serve" || m[2] == "trial" || m[2][0] == '-'
-		if server || m[2] == "feed" {
+		if m[2] == "" || m[2] == "serve" || m[2] == "trial" || m[2][0] == '-' {
 			r.t.Logf("$ %s &", line)
-			j := &job{command: m[1] + "exec " + line[len(m[1]):], ready: serverReady}
-			if server {
-				r.stop(r.standard, syscall.SIGKILL)
-			} else {
-				r.awaitServers()
-				j.ready = feedReady
-			}
+			j := &job{command: m[1] + "exec " + line[len(m[1]):]}
+			r.stop(r.standard, syscall.SIGKILL)
 
 			r.jobs = append(r.jobs, j)
 			r.start(j)

@@ -144,7 +144,6 @@ func TestToolsRejectLabeledSequences(t *testing.T) {
 		for _, args := range [][]string{
 			{"sync", "--from", postgres, "--to", db.dsn(0)},
 			{"sync", "--from", db.dsn(0), "--to", postgres},
-			{"feed", "--once", "--from", db.dsn(0), "--to", postgres},
 			{"doctor", db.dsn(0)},
 		} {
 			out, err := seqdserver.Cmd(t.Context(), args...).CombinedOutput()

@@ -233,8 +233,8 @@ func TestTwoSourcesForOneTarget(t *testing.T) {
 func TestRestoredSeqd(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, "CREATE TABLE fed (id bigserial PRIMARY KEY)")
-	tooltest.Seqd(t, 0, "feed", "--once", "--from", tooltest.InSeqd(t, "SELECT").DSN(), "--to", shop.DSN())
+	shop := tooltest.InPostgres(t, `CREATE TABLE fed (id bigserial PRIMARY KEY); ALTER SEQUENCE fed_id_seq MAXVALUE 1000000;
+COMMENT ON SEQUENCE fed_id_seq IS 'seqd feed: {"first":1,"last":1000000,"start":1,"min":1,"max":9223372036854775807}'`)
 	blockEnd := shop.Number("SELECT max_value FROM pg_sequences")
 
 	shop.Exec(`

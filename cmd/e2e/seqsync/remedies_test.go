@@ -169,13 +169,13 @@ func TestRemediesForFedTarget(t *testing.T) {
 	t.Parallel()
 
 	for last, advice := range map[string]string{
-		"1500": "or detach the target",
-		"2500": `detach the target with "seqd return" first`,
+		"1500": "detach the target with",
+		"2500": `detach the target with "seqd return --shard" first`,
 	} {
 		from := tooltest.InPostgres(t, used+alter+"RESTART "+last)
 		to := tooltest.InPostgres(t, serial+block)
 		wantAdvice(from, to, advice)
-		tooltest.Seqd(t, 0, "return", "--to", to.DSN())
+		tooltest.Seqd(t, 0, "return", "--shard", "1/1", "--to", to.DSN())
 		tooltest.Sync(from, to, 0)
 		wantNewIDs(from, to, "t", 1000)
 	}

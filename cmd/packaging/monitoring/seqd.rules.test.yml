@@ -379,32 +379,6 @@ tests:
     alert_rule_test:
       - {eval_time: 10m, alertname: SeqdMemoryNearLimit}
 
-  - name: seqd feed finds an overlap after 5 minutes, and disappears after 10
-    interval: 1m
-    input_series:
-      - {series: 'seqd_feed_last_overlap_timestamp_seconds{job="feed", instance="a"}', values: '0x4 300x70'}
-      - {series: 'seqd_feed_healthy{job="feed", instance="a"}', values: '1x10 stale'}
-    alert_rule_test:
-      - {eval_time: 4m, alertname: SeqdFeedOverlap}
-      - eval_time: 6m
-        alertname: SeqdFeedOverlap
-        exp_alerts:
-          - exp_labels: {severity: critical, job: feed}
-            exp_annotations:
-              summary: "feed: seqd feed has found overlapping ID ranges"
-              description: Two databases may have generated the same IDs. The log of seqd feed names the sequences and the values.
-              runbook: docs/runbook.md#feed-alerts
-      - {eval_time: 70m, alertname: SeqdFeedOverlap}
-      - {eval_time: 10m, alertname: SeqdFeedUnhealthy}
-      - eval_time: 15m
-        alertname: SeqdFeedUnhealthy
-        exp_alerts:
-          - exp_labels: {severity: warning, job: feed}
-            exp_annotations:
-              summary: "feed: seqd feed is down, is failing, or has too few values in reserve"
-              description: Inserts fail when a database has used up its block of values.
-              runbook: docs/runbook.md#feed-alerts
-
   - name: replicas differ
     interval: 15s
     input_series:

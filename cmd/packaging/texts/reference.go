@@ -24,8 +24,8 @@ const metricsHead = `
 ## Metrics
 
 The server exports these metrics on its admin port. Only the leader reports followers and the usage of sequences, and
-it selects the nearly exhausted, most used and busiest sequences. Names that start with seqd_feed come from
-seqd feed --metrics. Those with seqd_advance and seqd_doctor come from the option --prometheus-file of these commands.
+it selects the nearly exhausted, most used and busiest sequences. Names that start with seqd_advance and
+seqd_doctor come from the option --prometheus-file of these commands.
 
 `
 

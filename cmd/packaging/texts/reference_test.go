@@ -15,7 +15,6 @@ import (
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/tools/advance"
 	"seqd/cmd/seqd/tools/doctor"
-	"seqd/cmd/seqd/tools/feed"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference.md")
@@ -23,30 +22,27 @@ var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference.md")
 // descriptor matches the text of a prometheus.Desc, which has no accessors.
 var descriptor = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*").*variableLabels: \{([\w,]*)\}`)
 
-// metrics returns the metrics of the server, of seqd feed and of seqd doctor.
+// metrics returns the metrics of the server, of seqd advance and of seqd doctor.
 func metrics(t *testing.T) (list []Metric) {
 	t.Helper()
 
 	server := admin.New(admin.Config{Logger: slog.New(slog.DiscardHandler)})
-	for _, collector := range []prometheus.Collector{server.Collector(), feed.Collector()} {
-		descs := make(chan *prometheus.Desc, 1000)
-		collector.Describe(descs)
-		close(descs)
-		first := len(list)
+	descs := make(chan *prometheus.Desc, 1000)
+	server.Collector().Describe(descs)
+	close(descs)
 
-		for desc := range descs {
-			m := descriptor.FindStringSubmatch(desc.String())
-			if m == nil {
-				t.Fatalf("cannot parse %s", desc)
-			}
-			help, _ := strconv.Unquote(m[2])
-			if strings.HasPrefix(m[1], "seqd_") {
-				list = append(list, Metric{m[1], m[3], help})
-			}
+	for desc := range descs {
+		m := descriptor.FindStringSubmatch(desc.String())
+		if m == nil {
+			t.Fatalf("cannot parse %s", desc)
 		}
-
-		slices.SortFunc(list[first:], func(a, b Metric) int { return strings.Compare(a.Name, b.Name) })
+		help, _ := strconv.Unquote(m[2])
+		if strings.HasPrefix(m[1], "seqd_") {
+			list = append(list, Metric{m[1], m[3], help})
+		}
 	}
+
+	slices.SortFunc(list, func(a, b Metric) int { return strings.Compare(a.Name, b.Name) })
 
 	for _, g := range advance.Gauges {
 		list = append(list, Metric{Name: "seqd_advance_" + g[0], Help: g[1]})

@@ -38,13 +38,6 @@ func (*Doctor) Help() string {
 }
 
 // Help returns the detailed description of the command.
-func (*Feed) Help() string {
-	return `Prefer interleaved sequences or fixed ranges. The command limits each sequence to a block of values that belongs to its database alone, and assigns the next block before that one runs out.
-
-While a transaction that has used a sequence is open, the next block cannot be assigned, and other inserts can wait for up to 20 seconds at a time. Inserts fail if the block runs out first, as in a long transaction or a large batch.`
-}
-
-// Help returns the detailed description of the command.
 func (*Return) Help() string {
-	return `Stop seqd feed first. Each sequence gets back its MINVALUE and MAXVALUE, and continues after the last ID in its table. If the table has a distant placeholder ID, the sequence ends before it. A sequence that no column uses needs --from, and then continues after the last block of any database.`
+	return `Stop seqd feed first, and pass --shard if it fed several databases. Each sequence gets back its MINVALUE and MAXVALUE, and continues after the last ID in its table. If the table has a distant placeholder ID, the sequence ends before it. A sequence that no column uses needs --from, and then continues after the last block of any database.`
 }

@@ -10,6 +10,7 @@ func TestUnknownCommand(t *testing.T) {
 		"status":             `"seqd cluster status"`,
 		"start --data-dir d": `"seqd serve"`,
 		"stop":               "SIGTERM",
+		"feed --once --to d": `"seqd return --shard"`,
 		"helth":              `"seqd health"?`,
 		"bakcup f":           `"seqd backup"?`,
 		"Serve":              `"seqd serve"?`,

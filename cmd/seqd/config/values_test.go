@@ -258,7 +258,6 @@ func TestKeywordsIgnoreCase(t *testing.T) {
 
 func TestEmptyValueOfRepeatedFlag(t *testing.T) {
 	for _, args := range [][]string{
-		{"feed", "--from", "a", "--to", "b", "--to", ""}, {"feed", "--from", "a", "--to", "b", "--to", " "},
 		{"--init", ""}, {"cert", "--bundle", "192.0.2.1", "--bundle", ""},
 	} {
 		if _, _, err := parse(t, args...); err == nil || !strings.Contains(err.Error(), "the value is empty") {

@@ -19,7 +19,6 @@ func TestWarnings(t *testing.T) {
 		{args: "restore b", variable: "SEQD_DATADIR=/srv", want: "did you mean SEQD_DATA_DIR?"},
 		{file: "\ndir: /srv", want: "seqd.yaml, line 2: did you mean data-dir?"},
 		{file: "prelog: 0", want: "did you mean prelog-max?"},
-		{file: "metrics: 127.0.0.1:1", want: "did you mean admin-listen?"},
 		{file: "node: alpha", want: "did you mean node-id?"},
 		{file: "table-memory: 64", want: "did you mean 64MiB?"},
 		{file: "blocks-keep: 30", want: "the duration is only 30s"},

@@ -1,4 +1,4 @@
-// Package pgclient makes the connections of seqd advance, doctor, sync, feed and return. It runs only SQL that package
+// Package pgclient makes the connections of seqd advance, doctor, sync and return. It runs only SQL that package
 // pgsql has built.
 //
 // As a superuser, it skips the tables through which a less privileged role's code could run. It can miss a function
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/pgsql"
 )
@@ -207,13 +206,6 @@ func (c *Conn) Transact(ctx context.Context, lockTimeout time.Duration, f func(T
 	return tx.Commit(ctx)
 }
 
-// IsDirect reports whether the connection leads to one server process for its whole life, rather than to a pooler.
-func (c *Conn) IsDirect(ctx context.Context) (bool, error) {
-	var pid int64
-	err := c.QueryRow(ctx, "SELECT pg_backend_pid()").Scan(&pid)
-	return pid == int64(c.conn.PgConn().PID()), err
-}
-
 // IsReadOnly reports whether the session's transactions are read-only by default, as on a standby.
 func (c *Conn) IsReadOnly(ctx context.Context) (bool, error) {
 	var setting string
@@ -223,14 +215,6 @@ func (c *Conn) IsReadOnly(ctx context.Context) (bool, error) {
 
 // IsClosed reports whether the connection was closed or has failed.
 func (c *Conn) IsClosed() bool { return c.conn.IsClosed() }
-
-// IsWritable reports whether the server responds within the timeout, and would be selected by
-// target_session_attrs=read-write.
-func (c *Conn) IsWritable(ctx context.Context, timeout time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return pgconn.ValidateConnectTargetSessionAttrsReadWrite(ctx, c.conn.PgConn()) == nil
-}
 
 // Close closes the connection. It waits at most a second for the server.
 func (c *Conn) Close() {

@@ -208,19 +208,9 @@ func placeOf(shown connstring.Shown) string {
 	return shown.Database + " on " + net.JoinHostPort(shown.Host, shown.Port)
 }
 
-// Label returns the name of a database for metrics. It is like Where, but always names the first host, so that a
-// failover or an outage does not start a new time series. It is "" if dsn is invalid, or if its host may be part
-// of a password.
-func Label(dsn string) string {
-	p, err := parseDSN(dsn)
-	if err != nil {
-		return ""
-	}
-	return labelOf(p)
-}
-
-// ConnectLabeled is like Connect, but also returns the result of Label, even after an error. It reads the service file
-// only once, because that can be a pipe.
+// ConnectLabeled is like Connect, but also returns the name of the database for metrics, even after an error. That
+// label is like Where, but always names the first host, so that a failover or an outage does not start a new time
+// series. It is "" if dsn is invalid, or if its host may be part of a password.
 func ConnectLabeled(ctx context.Context, dsn string) (conn *Conn, label string, err error) {
 	p, err := parseDSN(dsn)
 	if err != nil {

@@ -44,7 +44,7 @@ type querier interface {
 }
 
 // isSuperuser reports whether c must not run other roles' code. The result is not cached, because a role can change
-// while seqd feed runs. It is false in seqd, which has no event triggers and whose planner calls no user's function.
+// while a command runs. It is false in seqd, which has no event triggers and whose planner calls no user's function.
 func (c *Conn) isSuperuser(ctx context.Context, q querier) (super bool, err error) {
 	if isSeqd, err := c.serverIsSeqd(ctx, q); err != nil || isSeqd {
 		return false, err

@@ -22,31 +22,24 @@ type Block struct {
 // Bounds returns the MINVALUE and MAXVALUE that limit a sequence to the block.
 func (b Block) Bounds() (lowest, highest int64) { return min(b.First, b.Last), max(b.First, b.Last) }
 
-// Limits reports whether the MINVALUE and MAXVALUE of s are the block's bounds.
-func (b Block) Limits(s *Sequence) bool {
-	lowest, highest := b.Bounds()
-	return s.Min == lowest && s.Max == highest
-}
-
-// Note is the state that seqd feed stores for each sequence in the user's database.
+// Note is the state that seqd feed, a command of releases 0.2.0 to 1.1.0, has stored for a sequence in the user's
+// database. The sequence is limited to its block until seqd return removes the Note, and no other command may move it
+// out of that block.
 //
-// It is stored as JSON at the end of the sequence's comment. A comment follows a rename, is included in every dump,
-// and remains available without seqd. Unlike a table, a comment is not copied to other databases by logical
-// replication.
+// It is stored as JSON at the end of the sequence's comment.
 //
-// Version 1 of the format lacks the fields Key, Type, Since, Floor and Previous.
+// Version 1 of the format lacks the fields Key, Type, Floor and Previous. Both versions have further fields
+// that no command reads.
 type Note struct {
 	Block
 	Start  int64  `json:"start"` // The original START, MINVALUE and MAXVALUE of the sequence.
 	Min    int64  `json:"min"`
 	Max    int64  `json:"max"`
-	Ends   int64  `json:"ends"`   // The limit of the sequence and its columns at the time when Block was assigned.
 	Server string `json:"server"` // Identity of the server and database to which Block was assigned.
 
 	// The sequence's name when seqd feed began to manage it. It never changes.
-	Key   string `json:"key,omitempty"`
-	Type  string `json:"type,omitempty"`  // Data type to which Min and Max refer.
-	Since *int64 `json:"since,omitempty"` // First value that the sequence can have returned.
+	Key  string `json:"key,omitempty"`
+	Type string `json:"type,omitempty"` // Data type to which Min and Max refer.
 	// Furthest value that the sequence has used outside its assigned blocks.
 	Floor    *int64 `json:"floor,omitempty"`
 	Previous *Block `json:"previous,omitempty"` // The block of values that the sequence had previously.
@@ -63,24 +56,14 @@ func SplitComment(comment string) (text string, n *Note, err error) {
 	rest := comment[i+len(noteMark)-1:]
 	d := json.NewDecoder(strings.NewReader(rest))
 	if err := d.Decode(&n); err != nil {
-		return comment, nil, errors.New("cannot parse the state that seqd feed stores in the sequence's comment")
+		return comment, nil, errors.New("cannot parse the state that seqd feed has stored in the sequence's comment")
 	}
 
 	return strings.TrimSuffix(comment[:i], "\n") + rest[d.InputOffset():], n, nil
 }
 
-// CommentSQL returns the statement that sets the comment of s. The comment consists of the given text and, if n is
-// not nil, the JSON form of n.
-func CommentSQL(s *Sequence, text string, n *Note) pgsql.Text {
-	if n != nil {
-		encoded, _ := json.Marshal(n) // cannot fail for integers and strings
-		if text != "" {
-			text += "\n"
-		}
-		// A sequence name can contain noteMark. Escape it, so that it is not mistaken for the start of the Note.
-		text += noteMark + strings.ReplaceAll(string(encoded[1:]), noteMark, `seqd feed: \u007b`)
-	}
-
+// CommentSQL returns the statement that sets the comment of s.
+func CommentSQL(s *Sequence, text string) pgsql.Text {
 	if text == "" {
 		return "COMMENT ON SEQUENCE " + s.SQL() + " IS NULL"
 	}

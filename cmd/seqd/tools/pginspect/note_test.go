@@ -2,16 +2,13 @@ package pginspect
 
 import (
 	"math"
-	"strings"
 	"testing"
 )
 
-func TestNoteSurvivesInAComment(t *testing.T) {
-	s := &Sequence{Schema: "public", Name: "s"}
+func TestSplitComment(t *testing.T) {
 	note := &Note{Block: Block{First: 1, Last: 9}, Key: `public."seqd feed: {"`, Previous: &Block{First: -5, Last: 0}}
-	_, literal, _ := strings.Cut(CommentSQL(s, "order numbers", note).String(), " IS E'")
-	comment := strings.NewReplacer(`\\`, `\`, `\u000a`, "\n", `\n`, "\n", `\x0a`, "\n").
-		Replace(strings.TrimSuffix(literal, "'"))
+	const comment = "order numbers\n" +
+		`seqd feed: {"first":1,"last":9,"key":"public.\"seqd feed: \u007b\"","previous":{"first":-5,"last":0}}`
 
 	text, got, err := SplitComment(comment + " (appended later)")
 	if err != nil || text != "order numbers (appended later)" || got.Key != note.Key ||

@@ -6,14 +6,14 @@
 // The commands that use this package advance a sequence past ordinary IDs, but only report these four cases:
 //
 //   - A placeholder is an ID just below a power of ten or two, such as 999999999, after a gap of more than 10,000
-//     values. seqd sync fails if it is among the next 1,000 values. seqd feed assigns blocks around it.
-//   - Other IDs after such a gap may come from another database. seqd sync fails unless you raise --max-gap. seqd feed
-//     jumps past them if they are in the first half of the remaining values.
+//     values. seqd sync fails if it is among the next 1,000 values. seqd return ends the sequence before it.
+//   - Other IDs after such a gap may come from another database. seqd sync fails unless you raise --max-gap.
+//     seqd return jumps past them if they are in the first half of the remaining values.
 //   - IDs in a table whose owner has no privilege on the sequence are not trusted. seqd sync fails if they are among
-//     the next 1,000 values. seqd feed fails if they are in a block, but withholds only a first block.
+//     the next 1,000 values.
 //   - Some IDs cannot be traced to the sequence, because a unique column's default transforms its values, or the
 //     default is on a view of a table that does not count. seqd sync then trusts the source's position, except after a
-//     restore. seqd feed fails unless --only names the sequence.
+//     restore.
 //
 // # Constraints
 //
@@ -70,8 +70,7 @@ type Sequence struct {
 	Cycle     bool
 	Unlogged  bool // whether a crash or a failover resets the sequence
 	Alterable bool // whether the current role has the privileges of the owner, which ALTER SEQUENCE requires
-	// Values is "time" or "shuffled" if a sequence in seqd has that label option, and "" otherwise. Only the function
-	// Read sets it.
+	// Values is "time" or "shuffled" if a sequence in seqd has that label option, and "" otherwise.
 	Values string
 
 	Last   int64 // last_value: the last value returned or, if Called is false, the next one

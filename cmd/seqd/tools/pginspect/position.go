@@ -27,8 +27,8 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgclient.Conn, sequ
 
 // readAllPositions reads the positions of all sequences, and removes those that no longer exist.
 //
-// A position is not part of any snapshot, and seqd feed can move a sequence to another block at any time. The
-// definitions are therefore read again afterward, so that no position is paired with the bounds of another block.
+// A position is not part of any snapshot, and ALTER SEQUENCE can change it together with the bounds at any time. The
+// definitions are therefore read again afterward, so that no position is paired with outdated bounds.
 func (r *reader) readAllPositions(ctx context.Context) error {
 	db := r.db
 	altered := map[*Sequence]bool{}

@@ -93,16 +93,6 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	return r.db, nil
 }
 
-// ReadSequences is a cheaper version of Read. It reads the sequences with their positions and comments, but not the
-// columns that use them.
-func ReadSequences(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
-	r := newReader(conn)
-	if err := r.readSequences(ctx); err != nil {
-		return nil, err
-	}
-	return r.db, r.readAllPositions(ctx)
-}
-
 // readSequences reads the definitions and the comments of the sequences. A comment can hold a Note, which must be
 // consistent with the sequence's bounds, so one query reads both.
 func (r *reader) readSequences(ctx context.Context) error {
@@ -174,7 +164,7 @@ WHERE c.relpersistence <> 't' ORDER BY n.nspname, c.relname`,
 			&s.Unlogged, &s.Alterable, &s.Comment}, func() {
 			found := s
 			found.Type = builtinTypes[kind]
-			_, found.Note, _ = SplitComment(s.Comment) // seqd feed itself reports a comment that cannot be parsed
+			_, found.Note, _ = SplitComment(s.Comment) // seqd return --from can reconstruct a damaged Note.
 			r.sequences[s.OID] = &found
 			r.db.Sequences = append(r.db.Sequences, &found)
 		})

@@ -176,13 +176,12 @@ func (p *pair) hazard() string {
 	return cmp.Or(p.overlap, shortage, p.blockShortage(), p.rejected)
 }
 
-// blockShortage returns why the target's block from seqd feed is too small, or "". A feeder may not be running, or may
-// not know the target.
+// blockShortage returns why the target's block from seqd feed is too small, or "".
 func (p *pair) blockShortage() string {
 	t := p.target
 	if left := p.leftUntil(t.Limit(nil)); t.Note != nil && p.takesOver() && left < reserve {
 		return fmt.Sprintf("only %d values are left in the range that seqd feed has assigned to the target's sequence; "+
-			"run seqd feed --once for all databases, with a larger --block if necessary, or detach the target with \"seqd return\"", left)
+			"detach the target with \"seqd return --shard\"", left)
 	}
 	return ""
 }

@@ -119,10 +119,6 @@ func (p *pair) whyUnchecked(source, target *database) string {
 	return ""
 }
 
-// recreateCounter is the advice for a counter of seqd feed that the restored data lacks.
-const recreateCounter = "to create it again, run seqd feed --once for all databases together. " +
-	"During a hold, use --except, and run seqd feed after you have ended the hold"
-
 const advanceManually = "pass the last ID in use to seqd.advance, and then use --except"
 
 // describeLabeled adds the line for a sequence that exists only on the target and has the label option "values".

@@ -1,0 +1,71 @@
+CREATE SCHEMA seqd_feed;
+CREATE SEQUENCE public.blind
+    START WITH -9223372036854775808
+    INCREMENT BY 1
+    MINVALUE -9223372036854775808
+    NO MAXVALUE
+    CACHE 1;
+CREATE SEQUENCE public.down
+    START WITH 9223372036854775807
+    INCREMENT BY -1
+    NO MINVALUE
+    MAXVALUE 9223372036854775807
+    CACHE 1;
+CREATE SEQUENCE public.elsewhere
+    START WITH -9223372036854775808
+    INCREMENT BY 1
+    MINVALUE -9223372036854775808
+    NO MAXVALUE
+    CACHE 1;
+CREATE SEQUENCE public.orders_id_seq
+    START WITH -9223372036854775808
+    INCREMENT BY 1
+    MINVALUE -9223372036854775808
+    NO MAXVALUE
+    CACHE 1;
+CREATE SEQUENCE public.pooled
+    START WITH -9223372036854775808
+    INCREMENT BY 1
+    MINVALUE -9223372036854775808
+    NO MAXVALUE
+    CACHE 1;
+CREATE SEQUENCE public.up
+    START WITH -9223372036854775808
+    INCREMENT BY 1
+    MINVALUE -9223372036854775808
+    NO MAXVALUE
+    CACHE 1;
+CREATE TABLE seqd_feed.aliases (
+    name text NOT NULL,
+    sequence text NOT NULL
+);
+CREATE TABLE seqd_feed.blocks (
+    sequence text NOT NULL,
+    server text NOT NULL,
+    first bigint NOT NULL,
+    last bigint NOT NULL,
+    floor bigint NOT NULL,
+    taken timestamp with time zone DEFAULT now() NOT NULL
+);
+CREATE TABLE seqd_feed.shards (
+    sequence text NOT NULL,
+    number bigint NOT NULL,
+    shards bigint NOT NULL,
+    database text NOT NULL
+);
+INSERT INTO seqd_feed.aliases VALUES
+	('public.orders.id', 'public.orders_id_seq');
+INSERT INTO seqd_feed.blocks VALUES
+	('public.blind', '1799156458.902361/16512/7727318110082422356/16523', 1, 300, 0, '2027-01-05 13:41:01.732247+00'), ('public.blind', '1799156458.902361/16525/7727318110082422356/16536', 301, 600, 0, '2027-01-05 13:41:01.732247+00'), ('public.down', '1799156458.902361/16512/7727318110082422356/16521', -1, -300, 0, '2027-01-05 13:41:01.755227+00'), ('public.down', '1799156458.902361/16525/7727318110082422356/16534', -301, -600, 0, '2027-01-05 13:41:01.755227+00'), ('public.elsewhere', '1799156458.902361/16512/7727318110082422356/16524', 1, 300, 0, '2027-01-05 13:41:01.7854+00'), ('public.elsewhere', '1799156458.902361/16525/7727318110082422356/16537', 301, 600, 0, '2027-01-05 13:41:01.7854+00'), ('public.orders_id_seq', '1799156458.902361/16512/7727318110082422356/16513', 1, 300, 0, '2027-01-05 13:41:01.807678+00'), ('public.orders_id_seq', '1799156458.902361/16525/7727318110082422356/16526', 301, 600, 0, '2027-01-05 13:41:01.807678+00'), ('public.pooled', '1799156458.902361/16512/7727318110082422356/16522', 1, 15050, 0, '2027-01-05 13:41:01.831212+00'), ('public.pooled', '1799156458.902361/16525/7727318110082422356/16535', 15051, 30100, 0, '2027-01-05 13:41:01.831212+00'), ('public.up', '1799156458.902361/16512/7727318110082422356/16520', 1, 300, 0, '2027-01-05 13:41:01.858424+00'), ('public.up', '1799156458.902361/16525/7727318110082422356/16533', 301, 600, 0, '2027-01-05 13:41:01.858424+00');
+SELECT pg_catalog.setval('public.blind', 600, true);
+SELECT pg_catalog.setval('public.down', -600, true);
+SELECT pg_catalog.setval('public.elsewhere', 600, true);
+SELECT pg_catalog.setval('public.orders_id_seq', 600, true);
+SELECT pg_catalog.setval('public.pooled', 30100, true);
+SELECT pg_catalog.setval('public.up', 600, true);
+ALTER TABLE ONLY seqd_feed.aliases
+    ADD CONSTRAINT aliases_pkey PRIMARY KEY (name);
+ALTER TABLE ONLY seqd_feed.blocks
+    ADD CONSTRAINT blocks_pkey PRIMARY KEY (sequence, server);
+ALTER TABLE ONLY seqd_feed.shards
+    ADD CONSTRAINT shards_pkey PRIMARY KEY (sequence, number);
