@@ -25,15 +25,24 @@ func TestSharedSequenceNeedsShards(t *testing.T) {
 	})
 }
 
-// Without --from, only the comment can show that there are other databases.
+// The database with the first block has no sign of the others.
+func TestUnknownDatabasesAreRejected(t *testing.T) {
+	eachFormat(t, func(t *testing.T, release string) {
+		a, _, _ := load(t, release+"/shared")
+		rejected(a, "pass that server as --from", "--only", "u")
+		rejected(a, "pass that server as --from", "--only", "u", "--from", tooltest.InSeqd(t, "SELECT").DSN())
+	})
+}
+
+// After seqd's records have expired, only the comment can show that there are other databases.
 func TestGapNeedsShards(t *testing.T) {
 	t.Parallel()
 
-	a, b, _ := load(t, "1.1.0/shared")
-	rejected(a, "skipped the values 301 to 600")
-	rejected(a, "skipped the values -603 to -1204", "--only", "down_id_seq")
-	rejected(b, "skipped the values 1 to 300", "--only", "u")
-	tooltest.WantLine(t, detach(a, "--only", "u"), "WARN", "cannot check whether other databases share")
+	a, b, ids := load(t, "1.1.0/shared")
+	ids.Exec("DELETE FROM seqd_feed.blocks")
+	rejected(a, "skipped the values 301 to 600", "--from", ids.DSN())
+	rejected(a, "skipped the values -603 to -1204", "--from", ids.DSN(), "--only", "down_id_seq")
+	rejected(b, "skipped the values 1 to 300", "--from", ids.DSN(), "--only", "u")
 }
 
 // A physical copy has the same system identifier and OIDs as its original. The copy's records are the same as after a
@@ -60,12 +69,10 @@ func TestDatabaseFedAlone(t *testing.T) {
 			t.Fatalf("the fixture has %d records, want 2", n)
 		}
 
-		for _, flags := range [][]string{nil, {"--from", ids.DSN()}} {
+		for _, flags := range [][]string{{"--shard", "1/1"}, {"--from", ids.DSN()}} {
 			db := tooltest.InPostgres(t, fixture(t, release+"/alone-a"))
 			next := db.Number("SELECT nextval('orders_id_seq')") + 1
-			if out := detach(db, flags...); flags != nil {
-				wantNoWarning(t, out)
-			}
+			wantNoWarning(t, detach(db, flags...))
 
 			db.WantNext(map[string]int64{"orders_id_seq": next})
 			db.WantNext(map[string]int64{"orders_id_seq": next + 1})
@@ -81,7 +88,7 @@ func TestPlaceholdersAndGaps(t *testing.T) {
 
 	db := tooltest.InPostgres(t, fixture(t, "1.1.0/gaps-a"))
 	insert(db, 200, "wide")
-	out := detach(db)
+	out := detach(db, "--shard", "1/1")
 	tooltest.WantLine(t, out, "will end at 999999998")
 	tooltest.WantLine(t, out, "contains 99999 after a large gap")
 	db.WantNext(map[string]int64{
@@ -108,8 +115,8 @@ func TestReturnPassesOtherBlocks(t *testing.T) {
 
 	a, b, ids := load(t, "1.1.0/unowned")
 	const risk = "the sequence may repeat them"
-	tooltest.WantLine(t, detach(a, "--only", "blind"), risk)
-	tooltest.WantLine(t, detach(a, "--only", "elsewhere", "--from", tooltest.InSeqd(t, "SELECT").DSN()), risk)
+	tooltest.WantLine(t, detach(a, "--only", "blind", "--shard", "1/1"), risk)
+	tooltest.WantLine(t, detach(a, "--only", "elsewhere", "--shard", "1/1"), risk)
 
 	ids.Exec("DELETE FROM seqd_feed.blocks WHERE abs(first) > 1")
 	wantNoWarning(t, detach(a, "--from", ids.DSN()))

@@ -184,10 +184,10 @@ END $$`)
 
 	const fed = `SELECT count(*) FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid
 WHERE relnamespace::regnamespace::text LIKE '"s%' AND obj_description(seqrelid, 'pg_class') LIKE '%seqd feed%'`
-	h.contains(h.run("return", "--only", "trap.*", "--to", h.dsn), "as a superuser")
+	h.contains(h.run("return", "--only", "trap.*", "--shard", "1/1", "--to", h.dsn), "as a superuser")
 	h.contains(h.run("return", "--only", "noted", "--shard", "1/2", "--from", h.ids, "--to", h.dsn), "no record")
 	h.expect(fed, "3")
-	h.run("return", "--only", "s*.*", "--to", h.dsn)
+	h.run("return", "--only", "s*.*", "--shard", "1/1", "--to", h.dsn)
 	h.expect(fed, "0")
 }
 
@@ -195,7 +195,7 @@ func (h hostileServer) eventTrigger() {
 	h.conn.Exec(`SELECT setval('public.busy_id_seq', 30000); CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION evil.on_ddl()`)
 	const refusal = "event triggers as a superuser"
 	h.contains(h.run("doctor", "--fix", "--yes", h.dsn), refusal)
-	h.contains(h.run("return", "--only", "noted", "--to", h.dsn), refusal)
+	h.contains(h.run("return", "--only", "noted", "--shard", "1/1", "--to", h.dsn), refusal)
 	h.run("sync", "--from", h.copy, "--to", h.dsn)
 	h.conn.Exec("DROP EVENT TRIGGER e")
 }

@@ -7,7 +7,7 @@ import (
 
 // Return holds the arguments of seqd return.
 type Return struct {
-	From  string   `placeholder:"DSN" help:"Connection string of the seqd server that fed the database. It is required with several shards. Without it, the command can miss other databases, and sequences whose comment you have replaced."`
+	From  string   `placeholder:"DSN" help:"Connection string of the seqd server that fed the database. It is optional only with --shard 1/1. Without it, the command misses sequences whose comment you have replaced."`
 	To    string   `placeholder:"DSN" help:"Connection string of the database to detach."`
 	Only  []string `placeholder:"PATTERN" help:"Detach only the sequences that match these patterns."`
 	Scan  Bytes    `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan if its column has no suitable index (default: ${default})."`

@@ -16,7 +16,7 @@ import (
 
 // Options configures Return.
 type Options struct {
-	From  string             // Connection string of seqd. It is required with several shards, and otherwise optional.
+	From  string             // Connection string of seqd. It is optional only with a single shard.
 	To    string             // Connection string of the database to detach.
 	Only  pginspect.Patterns // The sequences to detach; empty means all.
 	Shard Shard
@@ -128,11 +128,6 @@ func (o *Options) check(ctx context.Context, db *database, members []*member, sr
 			m.asides = append(m.asides, fmt.Sprintf("the sequence will end at %d, before that value",
 				m.direction().convert(m.limit)))
 		}
-	}
-
-	if o.Shard.Of == 0 && slices.ContainsFunc(members, func(m *member) bool { return !src.knowsBlock(m) }) {
-		o.Log.Warn("cannot check whether other databases share these sequences", "database", db.Server,
-			"hint", "Only the seqd server that fed this database knows them, and --from does not name it. If there are any, this database can now generate their IDs.")
 	}
 
 	return nil

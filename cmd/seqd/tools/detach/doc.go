@@ -15,8 +15,9 @@
 // position, and the first shard freezes the counter, so that a database which is still limited to its block cannot
 // collide with a shard. Return rejects a counter for which there is evidence that seqd has lost data.
 //
-// Without shards, a sequence uses every value after its position. Return therefore rejects it if there is evidence that
-// another database shares the counter (shared.go). If seqd is available, it is recorded there as the only shard.
+// Without shards, a sequence uses every value after its position. Return therefore rejects it unless seqd, or the user
+// with a single shard, says that no other database shares the counter (shared.go). If seqd is available, it is recorded
+// there as the only shard.
 //
 // Each sequence is changed in one transaction, after seqd has recorded its shard. An interrupted run can be repeated.
 //

@@ -9,22 +9,26 @@ import (
 // shardAdvice tells the user how to detach a database that may share its sequences.
 const shardAdvice = "To keep the IDs of N databases unique, run the command on each of them with --from and --shard K/N, where K is 1 to N. If no other database will generate these IDs any more, pass --shard 1/1"
 
-// checkAlone returns an error if there is evidence that another database shares the sequence's counter. seqd's records
-// decide if they are available. Otherwise the only evidence is a gap before the sequence's block, which the database
-// with the first block lacks.
+// checkAlone returns an error unless seqd shows that no other database shares the sequence's counter. The database alone
+// cannot show that. If seqd's records have expired, the only evidence is a gap before the sequence's block.
 func (m *member) checkAlone(src *sourceState) error {
+	if !src.knowsBlock(m) {
+		return errors.New("only the seqd server that fed this database knows whether others share the sequence, so pass that server as --from. " +
+			"If it is gone, and no other database will generate these IDs any more, pass --shard 1/1 without --from")
+	}
+
 	records := src.byCounter[src.resolve(m.key)]
 	if slices.ContainsFunc(records, m.isForeign) {
 		return errors.New("seqd feed has also assigned this sequence's values to another database, so both would generate the same IDs. " + shardAdvice)
 	}
 
-	if src.knowsBlock(m) && frozen(src.counterOf(m)) {
+	if frozen(src.counterOf(m)) {
 		return errors.New("seqd return --shard has already been run for this sequence, so this database would generate the same IDs as a shard. " + shardAdvice)
 	}
 
-	if gap, ok := m.gapBeforeBlock(); ok && (!src.knowsBlock(m) || len(records) == 0) {
+	if gap, ok := m.gapBeforeBlock(); ok && len(records) == 0 {
 		skipped := m.direction().block(gap)
-		return fmt.Errorf("the sequence has skipped the values %d to %d, so seqd feed has probably assigned them to another database. To check that, pass the seqd server that fed it as --from. %s",
+		return fmt.Errorf("the sequence has skipped the values %d to %d, so seqd feed has probably assigned them to another database. %s",
 			skipped.First, skipped.Last, shardAdvice)
 	}
 
