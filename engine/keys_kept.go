@@ -25,8 +25,8 @@ func (t *Tx) SetKeptKeys(seq OID, kept DumpedKeys) error {
 	return t.SetMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnKeptKeys, Text: kept.String()})
 }
 
-// IsKeptKeysMarker reports whether o is the marker that Tx.SetKeptKeys writes.
-func IsKeptKeysMarker(o Object) bool {
+// isKeptKeysMarker reports whether o is the marker that Tx.SetKeptKeys writes.
+func isKeptKeysMarker(o Object) bool {
 	marker, ok := o.(*Comment)
 	return ok && marker.Class == ClassRelation && marker.Column == columnKeptKeys
 }

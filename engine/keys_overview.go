@@ -39,7 +39,7 @@ func (s *Store) KeyOverview() *KeyOverview {
 // Each calls visit for every sequence that has keys or is suspended, in no particular order.
 func (o *KeyOverview) Each(visit func(*Database, *Sequence, KeyState)) {
 	marked := map[SequenceID]bool{}
-	o.catalog.EachSuspension(func(db *Database, seq *Sequence, cause Cause) {
+	o.catalog.eachSuspension(func(db *Database, seq *Sequence, cause Cause) {
 		id := SequenceID{db.OID, seq.OID}
 		marked[id] = true
 		visit(db, seq, KeyState{o.states[id].Usage, cause})

@@ -24,8 +24,8 @@ type RangePace struct {
 	values uint64
 }
 
-// ErrLargeRange returns the error for a range of more than MaxUsageRange values that needs the UPDATE privilege.
-func ErrLargeRange(count uint64) *sqlstate.Error {
+// errLargeRange returns the error for a range of more than MaxUsageRange values that needs the UPDATE privilege.
+func errLargeRange(count uint64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
 		"permission denied to allocate %d values of a sequence in one call", count).
 		WithHint("Request at most %d values, or use a role that has the UPDATE privilege on the sequence.",
@@ -48,7 +48,7 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 
 	all := s.Params.StepsLeft(s.Params.Start)
 	if block.Count() > all/largeRangeShare || s.Params.StepsLeft(block.Last) < all/2 {
-		return ErrLargeRange(count).WithDetail(
+		return errLargeRange(count).WithDetail(
 			"A range of this size must not take more than a thousandth of sequence %s, or reach its second half.",
 			s.Name)
 	}

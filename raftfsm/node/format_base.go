@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -20,8 +21,8 @@ import (
 //     own rules. It does not wait for members that are down.
 //  2. A follower forwards nothing until it has applied that entry, because its leader could be too old. Package forward
 //     enforces this.
-//  3. Until then, a node exits if it meets one that does not support BaseFormat. It has proposed nothing, so the
-//     earlier release can still open its data directory.
+//  3. Until it has received that entry, a node exits if it meets one that does not support BaseFormat. The earlier
+//     release can still open its data directory, unless the node has taken a snapshot under a leader of 1.1.0.
 //  4. An old node that starts later stops at the first entry of BaseFormat, as every release does at a newer entry. It
 //     catches up once it is upgraded.
 
@@ -75,7 +76,7 @@ func (n *Node) watchMemberFormats() {
 	}
 }
 
-// checkMemberFormats is checkFormats for the other members that respond.
+// checkMemberFormats is checkFormats for the other members that respond. It returns nil once the switch has begun.
 func (n *Node) checkMemberFormats() error {
 	if n.config.Peer == nil || !n.belowBaseFormat() {
 		return nil
@@ -89,10 +90,21 @@ func (n *Node) checkMemberFormats() error {
 		answers = append(answers, answer{n.addressOf(s.Node), s})
 	}
 
-	if !n.belowBaseFormat() { // The node has applied its log meanwhile.
-		return nil
+	if err := n.checkFormats(answers...); err != nil && !n.hasBaseFormatEntry() {
+		return err
 	}
-	return n.checkFormats(answers...)
+	return nil
+}
+
+// hasBaseFormatEntry reports whether this node has received the entry of rule 1. A restarted node may not have applied
+// it yet, because it replays its log only once the cluster has a leader.
+func (n *Node) hasBaseFormatEntry() bool {
+	for e := range n.newestEntries(math.MaxUint64) {
+		if e.Format >= n.config.baseFormat() {
+			return true
+		}
+	}
+	return !n.belowBaseFormat() // A snapshot may have replaced the entry meanwhile.
 }
 
 // checkFormats returns an error if one of the nodes does not support engine.BaseFormat, unless another one shows that

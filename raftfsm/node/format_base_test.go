@@ -133,10 +133,11 @@ func TestOldMemberOfUpgradedClusterIsHarmless(t *testing.T) {
 		old := x.nodes[2]
 		old.stop(false)
 		old.config.version = oldFormat
-		old.start()
 
-		x.nodes[1].stop(false)
-		x.nodes[1].start()
+		x.killAll() // No node can tell the others the format, as after a power cut.
+		old.start()
+		x.openAll(x.nodes[:2]...)()
+		x.leader()
 
 		fourth := x.add()
 		fourth.config.Join = []string{old.addr, x.nodes[0].addr}

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"encoding/json"
+	"errors"
 )
 
 // BackupRequest starts a backup, or requests the next part of a backup in progress.
@@ -47,6 +48,10 @@ func (c *AdminClient) Backup(ctx context.Context, r BackupRequest) (part BackupP
 	a, err := c.ask(ctx, AdminBackup, backupCall{BackupRequest: r, Raw: true})
 	if err != nil {
 		return part, err
+	}
+
+	if r == (BackupRequest{}) && len(a.Raw) == 0 { // The first part has at least a header.
+		return part, errors.New("the node runs a release before 1.1.0; take the backup with the seqd of that release")
 	}
 
 	err = json.Unmarshal(a.Result, &part)

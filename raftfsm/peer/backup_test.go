@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -46,9 +47,21 @@ func TestBackupTransfer(t *testing.T) {
 			return reply, err
 		})
 
-		got, err := listen(t, node("b")).Admin(server.Addr()).Backup(soon(t), BackupRequest{})
+		got, err := listen(t, node("b")).Admin(server.Addr()).Backup(soon(t), BackupRequest{Token: 1})
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %.100v, %v, want %.100v", got, err, want)
 		}
+	}
+}
+
+func TestBackupOfOldNodeNamesTheCause(t *testing.T) {
+	server := listen(t, node("a"))
+	server.Handle(StreamAdmin, func(context.Context, Identity, byte, []byte) ([]byte, error) {
+		return []byte(`{"result":{"token":0,"data":"c2VxZA=="}}`), nil
+	})
+
+	_, err := listen(t, node("b")).Admin(server.Addr()).Backup(soon(t), BackupRequest{})
+	if err == nil || !strings.Contains(err.Error(), "before 1.1.0") {
+		t.Errorf("got %v, want an error about the node's release", err)
 	}
 }
