@@ -35,9 +35,9 @@ type scanner struct {
 	line int
 	// backslashes is true if ordinary string constants have backslash escapes (standard_conforming_strings = off).
 	backslashes bool
-	// hasEncoding is true once the script has declared an encoding, or the session has another one than UTF-8.
-	hasEncoding bool
-	half        half // The half of a migration in which the unread text begins.
+	// otherEncoding is true while client_encoding is not UTF8.
+	otherEncoding bool
+	half          half // The half of a migration in which the unread text begins.
 }
 
 func newScanner(r io.Reader) *scanner {
@@ -45,12 +45,8 @@ func newScanner(r io.Reader) *scanner {
 	return &scanner{file: file, in: bufio.NewReaderSize(file, 64<<10)}
 }
 
-// setsEncoding matches the line with which pg_dump declares the encoding of its output.
-var setsEncoding = regexp.MustCompile(`(?i)^\s*set\s+client_encoding\b`)
-
-// errConverted is returned for UTF-16 that was made from another encoding. PowerShell reads a program's output in the
-// console's code page, so even a dump in UTF-8 arrives with wrong characters, which cannot be told from right ones.
-var errConverted = errors.New("the script is UTF-16 but has another client_encoding, so its non-ASCII characters may be garbled, as by PowerShell's > operator; write it with pg_dump -f instead, or if they are correct, save it as UTF-8 with client_encoding UTF8")
+// errConverted is returned if the server would read the converted text of a UTF-16 script in another encoding.
+var errConverted = errors.New("the script is UTF-16, but client_encoding is not UTF8; remove the script's SET client_encoding, or change it to UTF8")
 
 // readLine returns the next line with its line ending, or io.EOF.
 func (s *scanner) readLine() (string, error) {
@@ -67,8 +63,7 @@ func (s *scanner) readLine() (string, error) {
 		return "", err
 	}
 
-	s.hasEncoding = s.hasEncoding || setsEncoding.MatchString(line)
-	if s.hasEncoding && utf8.RuneCountInString(line) < len(line) {
+	if s.otherEncoding && utf8.RuneCountInString(line) < len(line) {
 		return "", errConverted
 	}
 

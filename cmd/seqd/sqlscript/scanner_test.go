@@ -74,23 +74,24 @@ func TestScannerRejects(t *testing.T) {
 	}
 }
 
-// TestUTF16 checks that UTF-16 is read like UTF-8, unless a redirection may have garbled its characters.
+// TestUTF16 checks that UTF-16 is read like UTF-8, unless the server would take the result for another encoding.
 func TestUTF16(t *testing.T) {
-	const header = "SET client_encoding = 'UTF8';\r\n"
+	wide := func(script string) io.Reader {
+		b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+script)))
+		return bytes.NewReader(b)
+	}
 
-	for script, want := range map[string]error{
-		"select 'für';\r\ncopy t from stdin;\r\n😀\r\n": io.EOF,
-		"update t\nset names = 'für';":                 io.EOF,
-		header + "select 'a';":                         io.EOF,
-		header + "select 'f├╝r';":                      errConverted,
-		header + "copy t from stdin;\r\nf├╝r\r\n":      errConverted,
-		"set client_encoding to latin1; select 'für';": errConverted,
-	} {
-		wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+script)))
-		got, err := readAll(bytes.NewReader(wide))
-		plain, _ := readAll(strings.NewReader(script))
-		if err != want || (err == io.EOF && got != plain) {
-			t.Errorf("%q: got %q and %v, want %q and %v", script, got, err, plain, want)
+	const script = "SET client_encoding = 'UTF8';\r\nselect 'für';\r\ncopy t from stdin;\r\n😀\r\n"
+	plain, _ := readAll(strings.NewReader(script))
+	if got, err := readAll(wide(script)); got != plain || err != io.EOF {
+		t.Errorf("got %q and %v, want %q", got, err, plain)
+	}
+
+	for script, want := range map[string]error{"select 'a';": nil, "select 'für';": errConverted} {
+		s := newScanner(wide(script))
+		s.otherEncoding = true
+		if _, err := s.next(); err != want {
+			t.Errorf("%q in another client_encoding: got %v, want %v", script, err, want)
 		}
 	}
 

@@ -102,7 +102,7 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 
 	for {
 		script.backslashes = s.conn.ParameterStatus("standard_conforming_strings") == "off"
-		script.hasEncoding = script.hasEncoding || s.conn.ParameterStatus("client_encoding") != "UTF8"
+		script.otherEncoding = s.conn.ParameterStatus("client_encoding") != "UTF8"
 		st, err := script.next()
 		if err == io.EOF {
 			return nil
