@@ -60,6 +60,23 @@ func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	}
 }
 
+// Settings cannot be appended to a file in UTF-16, but a renewal adds none.
+func TestSettingsInUTF16(t *testing.T) {
+	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	useService(t, wide("# mine"))
+	bundle := create(t, t.TempDir(), 1, "2001:db8::1")
+
+	err := Install(bundle, io.Discard, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "save it as UTF-8") || content(config.ServiceFile) != wide("# mine") {
+		t.Fatalf("got %v, want an unchanged file and an error about its encoding", err)
+	}
+
+	must.OK(t, os.WriteFile(config.ServiceFile, []byte("# mine"), 0o644))
+	must.OK(t, Install(bundle, io.Discard, io.Discard))
+	must.OK(t, os.WriteFile(config.ServiceFile, []byte(wide(content(config.ServiceFile))), 0o644))
+	must.OK(t, Install(bundle, io.Discard, io.Discard))
+}
+
 func TestRejectedBundlesChangeNothing(t *testing.T) {
 	dir := t.TempDir()
 	good := content(create(t, dir, 1, "192.0.2.1", "192.0.2.2"))

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
@@ -181,12 +182,12 @@ func (b *contents) content(name string) []byte {
 // mergeSettings returns the lines to add to the service's configuration file, and a warning for each setting that
 // the file already has with a different value.
 func (b *contents) mergeSettings(file io.Reader) (added string, warnings []string, err error) {
-	text, err := io.ReadAll(file)
+	stored, err := io.ReadAll(file)
 	if err != nil {
 		return "", nil, err
 	}
 
-	have, err := config.ReadSettings(bytes.NewReader(text))
+	have, err := config.ReadSettings(bytes.NewReader(stored))
 	if err != nil {
 		return "", nil, fmt.Errorf("%s: %w", config.ServiceFile, err)
 	}
@@ -216,7 +217,15 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 		}
 	}
 
-	if err := validate(string(text) + "\n\n" + added); err != nil {
+	text := string(stored)
+	if added != "" {
+		if !utf8.Valid(stored) {
+			return "", nil, fmt.Errorf("cannot add settings to %s, because it is UTF-16; save it as UTF-8", config.ServiceFile)
+		}
+		text += "\n\n" + added
+	}
+
+	if err := validate(text); err != nil {
 		return "", nil, fmt.Errorf("the service would not start with the bundle's settings: %w\nThe settings to add are:\n%s",
 			err, strings.TrimSpace(added))
 	}
