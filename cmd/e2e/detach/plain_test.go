@@ -108,8 +108,8 @@ func TestReplicatedRows(t *testing.T) {
 	a.WantNext(map[string]int64{"orders_id_seq": 451})
 }
 
-// TestReturnPassesOtherBlocks detaches sequences whose values no column shows, after another database has used later
-// blocks. That database is gone, and its records have expired.
+// TestReturnPassesOtherBlocks detaches sequences after another database has used later blocks. That database's records
+// have expired, but it may still be running.
 func TestReturnPassesOtherBlocks(t *testing.T) {
 	t.Parallel()
 
@@ -123,8 +123,8 @@ func TestReturnPassesOtherBlocks(t *testing.T) {
 
 	// Hibernate turns the value v of a pooled sequence into the IDs v-49 to v, or v to v+49.
 	last := b.Rows("SELECT max_value FROM pg_sequences WHERE sequencename = 'pooled'").First()
-	next := "SELECT concat_ws(' ', nextval('orders_id_seq'), nextval('up') > 600, nextval('down') < -600, nextval('pooled') - 49 > " + last + ")"
-	if got := a.Rows(next).First(); got != "1 t t t" {
+	next := "SELECT concat_ws(' ', nextval('orders_id_seq') > 600, nextval('up') > 600, nextval('down') < -600, nextval('pooled') - 49 > " + last + ")"
+	if got := a.Rows(next).First(); got != "t t t t" {
 		t.Errorf("%s returned %s", next, got)
 	}
 
@@ -133,6 +133,16 @@ func TestReturnPassesOtherBlocks(t *testing.T) {
 	ids.Exec("DELETE FROM seqd_feed.blocks WHERE abs(first) = 1")
 	wantNoWarning(t, detach(b, "--only", "up", "--from", ids.DSN()))
 	b.WantNext(map[string]int64{"up": 301})
+}
+
+// TestNoValuesAfterOtherBlocks follows the hint for a sequence that cannot continue after the last block.
+func TestNoValuesAfterOtherBlocks(t *testing.T) {
+	t.Parallel()
+
+	a, _, ids := load(t, "1.1.0/shared")
+	ids.Exec(`DELETE FROM seqd_feed.blocks; SELECT setval('"Order Items_id_seq"', 3000000000)`)
+	rejected(a, "pass --shard 1/1 without --from", "--from", ids.DSN(), "--only", "*Items_id_seq")
+	detach(a, "--shard", "1/1", "--only", "*Items_id_seq")
 }
 
 // TestLostComments detaches a sequence whose comment was removed, and a copied one that never had a comment.

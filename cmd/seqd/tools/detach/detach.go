@@ -29,10 +29,9 @@ func (o *Options) sharded() bool { return o.Shard.Of > 0 && o.From != "" }
 
 // Return detaches the sequences of a database from seqd feed and restores their original bounds.
 //
-// Without shards, each sequence continues from its current position. If its columns contain later values, such as
-// rows from other servers, it continues after those. It ends before a value that is set aside, such as a placeholder.
-// If no column shows which values the other servers have used, it continues after the last value that seqd has
-// allocated. That requires From, so Return otherwise warns.
+// Without shards, each sequence continues from its current position, or after any later block that seqd has assigned.
+// If its columns contain later values, such as rows from other servers, it continues after those. It ends before a
+// value that is set aside, such as a placeholder.
 //
 // With shards, each sequence continues after the last value that seqd has allocated. The corresponding sequence in
 // seqd then allocates no more values.
@@ -95,7 +94,7 @@ func (o *Options) check(ctx context.Context, db *database, members []*member, sr
 		if err := o.checkUnique(m, src); err != nil {
 			return fmt.Errorf("%s: %w", m, err)
 		}
-		if !o.sharded() && !showsUsedValues(m.original) {
+		if !o.sharded() {
 			m.passOtherBlocks(src)
 		}
 	}
@@ -153,17 +152,22 @@ func showsUsedValues(s *pginspect.Sequence) bool {
 }
 
 // passOtherBlocks makes the sequence continue after every block that seqd has assigned, unless its own is the last one.
-// It warns if seqd does not know the blocks, or if they reach beyond the sequence's own limit.
+// A database whose records have expired may still be using such a block. The method warns if neither seqd nor a column
+// shows the values that other databases have used.
 func (m *member) passOtherBlocks(src *sourceState) {
-	c := src.counterOf(m)
-	switch own := m.block().last; {
-	case !src.knowsBlock(m) || (position(c) > own && position(c) >= bounds(m.original).last):
+	switch {
+	case src.knowsBlock(m) && m.hasLaterBlocks(src):
+		m.rows = position(src.counterOf(m))
+	case !src.knowsBlock(m) && !showsUsedValues(m.original):
 		m.asides = append(m.asides,
 			"no column shows which values other databases have used, and the sequence may repeat them. "+
 				"Use setval to advance it past their blocks. Before you detach another such sequence, pass the seqd server that fed it as --from")
-	case position(c) > own:
-		m.rows = position(c)
 	}
+}
+
+// hasLaterBlocks reports whether seqd has allocated values after the sequence's block. It must know that block.
+func (m *member) hasLaterBlocks(src *sourceState) bool {
+	return position(src.counterOf(m)) > m.block().last
 }
 
 // selected returns the sequences that seqd feed manages and that match o.Only. A sequence whose comment was

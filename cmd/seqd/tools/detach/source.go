@@ -115,7 +115,7 @@ func (s *source) read(ctx context.Context) error {
 
 	var hasBlocks bool
 	if err := s.conn.QueryRow(ctx, `SELECT to_regclass('seqd_feed.blocks') IS NOT NULL,
-  to_regclass('seqd_feed.shards') IS NOT NULL, current_setting('seqd.restored') = 'on'`).
+  to_regclass('seqd_feed.shards') IS NOT NULL, current_setting('seqd.restored', true) IS NOT DISTINCT FROM 'on'`).
 		Scan(&hasBlocks, &s.complete, &s.restored); err != nil {
 		return err
 	}
