@@ -38,6 +38,13 @@ func isFalse(text string) bool {
 
 // rejectIgnoredRestrictions returns an error if the selected command would ignore one of the restrictions.
 func rejectIgnoredRestrictions(ctx *kong.Context, f *file) error {
+	// The command has no dry run, but seqd feed obeyed this variable, and ran with the same environment.
+	if r, ok := structOf(ctx.Selected()).(*Return); ok && r.PrintGrants == "" {
+		if source, value := sharedSetting("dry-run", f); value != "" && !isFalse(value) {
+			return fmt.Errorf("this command has no dry run, so nothing was done; to detach the database, remove %s", source)
+		}
+	}
+
 	flags := ctx.Flags()
 	for _, r := range restrictions {
 		i := slices.IndexFunc(flags, func(flag *kong.Flag) bool { return flag.Name == r.flag })

@@ -57,10 +57,18 @@ func TestIgnoredRestrictionIsAnError(t *testing.T) {
 	}
 }
 
+func TestReturnHasNoDryRun(t *testing.T) {
+	_, _, err := parse(t, withSetting(t, "SEQD_DRY_RUN=on", "return --to b", 0o600)...)
+	if err == nil || !strings.Contains(err.Error(), "remove the variable SEQD_DRY_RUN") {
+		t.Errorf("got %v, want an error about the variable", err)
+	}
+}
+
 func TestHarmlessSettingIsNoError(t *testing.T) {
 	for _, c := range []struct{ setting, line string }{
 		// The value asks for nothing.
 		{"SEQD_DRY_RUN=false", syncLine},
+		{"SEQD_DRY_RUN=false", "return --to b"},
 		{`SEQD_DRY_RUN="0"`, "restore f"},
 		{"SEQD_ONLY= ", syncLine},
 		{"check: false", "advance f"},

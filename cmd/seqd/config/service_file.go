@@ -171,7 +171,7 @@ func privateServer(port string, service *Serve) bool {
 	if err != nil || os.Geteuid() == serviceUID(service) {
 		return false
 	}
-	list, _ := listeners(number) // Without the table, assume that there is no such server.
+	list := listeners(number) // Without the table, assume that there is no such server.
 	return slices.ContainsFunc(list, func(l listener) bool { return l.uid == strconv.Itoa(os.Geteuid()) })
 }
 
@@ -181,8 +181,8 @@ var socketTables = []string{"/proc/net/tcp", "/proc/net/tcp6"}
 // listener is a listening socket, with its fields as they appear in socketTables.
 type listener struct{ address, uid string }
 
-// listeners returns the sockets that listen on a port. It reports false if this system has no table of sockets.
-func listeners(port int) (list []listener, known bool) {
+// listeners returns the sockets that listen on a port. It returns none if this system has no table of sockets.
+func listeners(port int) (list []listener) {
 	const address, state, uid, listen = 1, 3, 7, "0A" // Columns of the table, and the state TCP_LISTEN.
 	for _, table := range socketTables {
 		in, err := os.Open(table)
@@ -190,7 +190,6 @@ func listeners(port int) (list []listener, known bool) {
 			continue
 		}
 
-		known = true
 		lines := bufio.NewScanner(in)
 		for lines.Scan(); lines.Scan(); { // The first line is the header.
 			row := strings.Fields(lines.Text())
@@ -205,7 +204,7 @@ func listeners(port int) (list []listener, known bool) {
 		_ = in.Close()
 	}
 
-	return list, known
+	return list
 }
 
 // samePath reports whether two paths name the same file, which need not exist.

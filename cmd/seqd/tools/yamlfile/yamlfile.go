@@ -4,7 +4,6 @@ package yamlfile
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,8 +53,8 @@ func syntaxError(text []byte, err error) error {
 	_, _ = fmt.Sscanf(err.Error(), "yaml: line %d:", &line) // Some errors have no line.
 
 	problem := strings.NewReplacer("yaml: line", "invalid YAML near line", "yaml:", "invalid YAML:").Replace(err.Error())
-	return errors.New(problem + cmp.Or(Invisible(text, line),
-		"; check the indentation, and put each value that has special characters in plain single quotes"))
+	return errors.New(problem + Invisible(text, line) +
+		"; check the indentation, and put each value that has special characters in plain single quotes")
 }
 
 // Invisible returns a clause to append to an error if a line has an invisible character or is indented with a tab, and
