@@ -181,6 +181,18 @@ func TestRemediesForFedTarget(t *testing.T) {
 	}
 }
 
+// The IDs after the source's block can belong to another database.
+func TestRemedyForFedSource(t *testing.T) {
+	t.Parallel()
+
+	from := tooltest.InPostgres(t, used+block)
+	to := tooltest.InPostgres(t, serial)
+	wantAdvice(from, to, "detach the source")
+	tooltest.Seqd(t, 0, "return", "--shard", "1/1", "--to", from.DSN())
+	tooltest.Sync(from, to, 0)
+	wantNewIDs(from, to, "t", 1000)
+}
+
 func TestRemediesForLabeledSequences(t *testing.T) {
 	t.Parallel()
 
