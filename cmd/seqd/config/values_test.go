@@ -136,6 +136,7 @@ func TestRejectedLines(t *testing.T) {
 		"- listen":                                        "line 1: expected \"key: value\" lines",
 		"max-connections: 5\nlisten: [":                   "invalid YAML near line 2: ",
 		"ephemeral: on\n\tnode-id: a":                     "line 2 begins with a tab",
+		"\u00a0\u00a0database: a":                         "no-break space",
 		"ephemeral: on\n  node-id: a":                     "near line 2: mapping values are not allowed in this context; check the indentation",
 		"ephemeral: on\nnode-id:a\njoin: b:1":             "near line 2: could not find expected ':'",
 		"ephemeral: on\nlisten = a:1\njoin: b:1":          "near line 2: could not find expected ':'",
