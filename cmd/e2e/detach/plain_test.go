@@ -156,7 +156,7 @@ func TestLostComments(t *testing.T) {
 	detach(a, shard(ids, "1/2")...)
 	detach(b, shard(ids, "2/2")...)
 	for _, db := range []*database{a, b} {
-		if got := definitions(db); !strings.HasSuffix(got, "\nu_id_seq 1 9223372036854775807 1") {
+		if got := withoutStart(definitions(db)); !strings.HasSuffix(got, "\nu_id_seq 1 9223372036854775807") {
 			t.Errorf("wrong definitions after seqd return:\n%s", got)
 		}
 		insert(db, 1000, "u")

@@ -19,6 +19,11 @@ down_id_seq -9223372036854775808 -1 -1
 orders_id_seq 1 9223372036854775807 1 numbers of orders
 u 1 9223372036854775807 1 mine`
 
+// withoutStart removes the START values from a result of definitions.
+func withoutStart(definitions string) string {
+	return regexp.MustCompile(`( -?\d+ -?\d+) -?\d+`).ReplaceAllString(definitions, "$1")
+}
+
 // TestShardsNeverCollide runs the upgrade step. The second database keeps using its block until it is detached too.
 func TestShardsNeverCollide(t *testing.T) {
 	eachFormat(t, func(t *testing.T, release string) {
@@ -35,10 +40,16 @@ func TestShardsNeverCollide(t *testing.T) {
 
 		for i, db := range []*database{a, b} {
 			rejected(db, "no matching sequence", shard(ids, fmt.Sprint(i+1, "/2"))...)
-			if got := definitions(db); got != sharedDefinitions {
-				t.Errorf("seqd return did not restore the bounds, start and comment:\n%s", got)
+			if got := withoutStart(definitions(db)); got != withoutStart(sharedDefinitions) {
+				t.Errorf("seqd return did not restore the bounds and comment:\n%s", got)
 			}
+
+			// Each shard keeps its series when it starts again, as a copy of its schema does.
+			db.Exec("TRUNCATE orders RESTART IDENTITY")
+			insert(db, 100, "orders")
 		}
+
+		wantUnique(t, []string{"orders"}, a, b)
 	})
 }
 

@@ -240,12 +240,20 @@ func detachSQL(s *pginspect.Sequence, shard Shard, after, limit int64) pgsql.Tex
 	d := directionOf(s)
 	original.Min, original.Max = d.block(span{bounds(original).first, min(bounds(original).last, limit)}).Bounds()
 	original.Start = min(max(original.Start, original.Min), original.Max)
+
+	var first int64
+	if shard.Of > 0 {
+		first = shard.first(d.convert(max(after, position(s))), s.Increment)
+	}
+	if shard.Of > 1 { // A copy of the schema, or a RESTART, must stay in the shard's series.
+		original.Start = first
+	}
+
 	sql := pgsql.Format("ALTER SEQUENCE %s MINVALUE %d MAXVALUE %d START %d",
 		s.SQL(), original.Min, original.Max, original.Start)
 	switch {
 	case shard.Of > 0:
-		sql += pgsql.Format(" INCREMENT %d RESTART %d",
-			s.Increment*shard.Of, shard.first(d.convert(max(after, position(s))), s.Increment))
+		sql += pgsql.Format(" INCREMENT %d RESTART %d", s.Increment*shard.Of, first)
 	case after > position(s): // The new position keeps the sequence's offset within its increment.
 		past := pginspect.Conflict{Sequence: original, Furthest: d.convert(after)}.PastFurthest()
 		sql += pgsql.Format("; SELECT pg_catalog.setval(%s, %d)", s.Literal(), past)

@@ -61,7 +61,7 @@ func (m *member) checkCounter(src *sourceState) error {
 
 // advanceAdvice tells the user how to correct a counter that has lost its position.
 func (m *member) advanceAdvice(counter string) string {
-	return fmt.Sprintf("run SELECT seqd.advance(%s, N) in seqd, where N is the furthest %s of this sequence in the databases that are not detached yet (%d in this one)",
+	return fmt.Sprintf("run SELECT seqd.advance(%s, N) in seqd, where N is past every ID of this sequence in the detached databases, and at least its furthest %s in the others (%d in this one)",
 		pgsql.Literal(counter), m.direction().endOption(), m.s.Note.Last)
 }
 
