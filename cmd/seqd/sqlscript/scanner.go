@@ -56,18 +56,23 @@ func (s *scanner) readLine() (string, error) {
 	}
 
 	s.line++
-	if !s.file.IsUTF16() {
-		return line, nil
-	}
-	if err := s.file.Check(line); err != nil {
+	if err := s.checkConverted(line); err != nil {
 		return "", err
 	}
 
-	if s.otherEncoding && utf8.RuneCountInString(line) < len(line) {
-		return "", errConverted
+	return line, nil
+}
+
+// checkConverted returns an error if text comes from UTF-16, and would not reach the server as it was written.
+func (s *scanner) checkConverted(text string) error {
+	switch {
+	case !s.file.IsUTF16():
+		return nil
+	case s.otherEncoding && utf8.RuneCountInString(text) < len(text):
+		return errConverted
 	}
 
-	return line, nil
+	return s.file.Check(text)
 }
 
 // lexer holds the state of one statement while the scanner reads it.
@@ -101,6 +106,12 @@ func lineLength(text string) int {
 
 // next returns the next statement, or io.EOF. The last statement needs no semicolon.
 func (s *scanner) next() (statement, error) {
+	if s.otherEncoding { // The previous statement of this line may have changed client_encoding.
+		if err := s.checkConverted(s.rest); err != nil {
+			return statement{}, err
+		}
+	}
+
 	var l lexer
 	for {
 		if s.rest == "" {

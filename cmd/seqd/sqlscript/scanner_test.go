@@ -88,10 +88,13 @@ func TestUTF16(t *testing.T) {
 	}
 
 	for script, want := range map[string]error{"select 'a';": nil, "select 'für';": errConverted} {
-		s := newScanner(wide(script))
-		s.otherEncoding = true
-		if _, err := s.next(); err != want {
-			t.Errorf("%q in another client_encoding: got %v, want %v", script, err, want)
+		for _, space := range []string{" ", "\n"} {
+			s := newScanner(wide("set client_encoding to latin1;" + space + script))
+			_, err := s.next()
+			s.otherEncoding = err == nil
+			if _, err := s.next(); err != want {
+				t.Errorf("%q in another client_encoding: got %v, want %v", space+script, err, want)
+			}
 		}
 	}
 
