@@ -140,9 +140,16 @@ func TestNoValuesAfterOtherBlocks(t *testing.T) {
 	t.Parallel()
 
 	a, _, ids := load(t, "1.1.0/shared")
-	ids.Exec(`DELETE FROM seqd_feed.blocks; SELECT setval('"Order Items_id_seq"', 3000000000)`)
-	rejected(a, "pass --shard 1/1 without --from", "--from", ids.DSN(), "--only", "*Items_id_seq")
-	detach(a, "--shard", "1/1", "--only", "*Items_id_seq")
+	a.Exec("ALTER TABLE orders ALTER id TYPE int") // Only the column limits this sequence.
+	ids.Exec("DELETE FROM seqd_feed.blocks")
+
+	for _, name := range []string{`"Order Items_id_seq"`, "orders_id_seq"} {
+		ids.Exec("SELECT setval('" + name + "', 3000000000)")
+		rejected(a, "pass --shard 1/1 without --from", "--from", ids.DSN(), "--only", name)
+		detach(a, "--shard", "1/1", "--only", name)
+	}
+
+	insert(a, 10, `"Order Items"`, "orders")
 }
 
 // TestLostComments detaches a sequence whose comment was removed, and a copied one that never had a comment.

@@ -29,6 +29,10 @@ func TestShardsNeverCollide(t *testing.T) {
 	eachFormat(t, func(t *testing.T, release string) {
 		a, b, ids := load(t, release+"/shared")
 		wantNoWarning(t, detach(a, shard(ids, "1/2")...))
+		if a.Number("SELECT last_value - seqstart FROM orders_id_seq, pg_sequence WHERE seqrelid = 'orders_id_seq'::regclass") == 0 {
+			t.Error("seqd advance and seqd sync would take the sequence for unused")
+		}
+
 		stop := a.Write("INSERT INTO orders DEFAULT VALUES")
 		insert(a, 3000, sharedTables...)
 		insert(b, 280, sharedTables...)

@@ -39,5 +39,5 @@ func (*Doctor) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Return) Help() string {
-	return `Stop seqd feed first, and pass --shard if it fed several databases. Each sequence gets back its MINVALUE and MAXVALUE, and continues after the last ID in its table. If the table has a distant placeholder ID, the sequence ends before it. A sequence that no column uses needs --from, and then continues after the last block of any database.`
+	return `Stop seqd feed first, and pass --shard if it fed several databases. Each sequence gets back its MINVALUE and MAXVALUE, and continues after the last block of any database, and after the last ID in its table. If the table has a distant placeholder ID, the sequence ends before it.`
 }

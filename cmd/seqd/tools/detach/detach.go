@@ -165,9 +165,16 @@ func (m *member) passOtherBlocks(src *sourceState) {
 	}
 }
 
-// hasLaterBlocks reports whether seqd has allocated values after the sequence's block. It must know that block.
+// hasLaterBlocks reports whether seqd has allocated values after the sequence's block that the sequence could reach.
+// seqd must know that block.
 func (m *member) hasLaterBlocks(src *sourceState) bool {
-	return position(src.counterOf(m)) > m.block().last
+	return min(position(src.counterOf(m)), m.capacity()) > m.block().last
+}
+
+// capacity returns the last value that both the detached sequence and its columns allow, as a forward coordinate.
+func (m *member) capacity() int64 {
+	limit, _ := m.original.OwnCapacity()
+	return m.direction().convert(limit)
 }
 
 // selected returns the sequences that seqd feed manages and that match o.Only. A sequence whose comment was
@@ -245,8 +252,11 @@ func detachSQL(s *pginspect.Sequence, shard Shard, after, limit int64) pgsql.Tex
 	if shard.Of > 0 {
 		first = shard.first(d.convert(max(after, position(s))), s.Increment)
 	}
-	if shard.Of > 1 { // A copy of the schema, or a RESTART, must stay in the shard's series.
+	if shard.Of > 1 {
+		// A copy of the schema, or a RESTART, must stay in the shard's series. The sequence continues one step after
+		// START, because the other tools would otherwise take it for unused.
 		original.Start = first
+		first += s.Increment * shard.Of
 	}
 
 	sql := pgsql.Format("ALTER SEQUENCE %s MINVALUE %d MAXVALUE %d START %d",

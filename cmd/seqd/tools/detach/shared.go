@@ -26,7 +26,7 @@ func (m *member) checkAlone(src *sourceState) error {
 		return errors.New("seqd return --shard has already been run for this sequence, so this database would generate the same IDs as a shard. " + shardAdvice)
 	}
 
-	if m.hasLaterBlocks(src) && position(src.counterOf(m)) >= bounds(m.original).last {
+	if m.hasLaterBlocks(src) && position(src.counterOf(m)) >= m.capacity() {
 		return errors.New("seqd has allocated all remaining values of this sequence, possibly to another database. " +
 			"If no other database has used them or will do so, pass --shard 1/1 without --from")
 	}
