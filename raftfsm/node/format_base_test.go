@@ -49,6 +49,7 @@ func TestLeaderEntersBaseFormat(t *testing.T) {
 		var last int64
 		for _, m := range x.nodes[1:] {
 			last = next(t, x.leader().node.Load().Sequence(id))
+			must(t, m.node.Load().WaitApplied(t.Context(), x.leader().node.Load().Applied()))
 			must(t, m.node.Load().snapshot())
 		}
 
