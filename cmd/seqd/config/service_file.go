@@ -171,18 +171,15 @@ func privateServer(port string, service *Serve) bool {
 	if err != nil || os.Geteuid() == serviceUID(service) {
 		return false
 	}
-	list := listeners(number) // Without the table, assume that there is no such server.
-	return slices.ContainsFunc(list, func(l listener) bool { return l.uid == strconv.Itoa(os.Geteuid()) })
+	// Without the table, assume that there is no such server.
+	return slices.Contains(listenerUIDs(number), strconv.Itoa(os.Geteuid()))
 }
 
 // socketTables lists Linux's tables of TCP sockets. It is a variable so that tests can replace it.
 var socketTables = []string{"/proc/net/tcp", "/proc/net/tcp6"}
 
-// listener is a listening socket, with its fields as they appear in socketTables.
-type listener struct{ address, uid string }
-
-// listeners returns the sockets that listen on a port. It returns none if this system has no table of sockets.
-func listeners(port int) (list []listener) {
+// listenerUIDs returns the owner of each socket that listens on a port, or none if this system has no table of sockets.
+func listenerUIDs(port int) (list []string) {
 	const address, state, uid, listen = 1, 3, 7, "0A" // Columns of the table, and the state TCP_LISTEN.
 	for _, table := range socketTables {
 		in, err := os.Open(table)
@@ -196,8 +193,8 @@ func listeners(port int) (list []listener) {
 			if len(row) <= uid || row[state] != listen {
 				break // Listening sockets come first.
 			}
-			if host, ok := strings.CutSuffix(row[address], fmt.Sprintf(":%04X", port)); ok {
-				list = append(list, listener{host, row[uid]})
+			if strings.HasSuffix(row[address], fmt.Sprintf(":%04X", port)) {
+				list = append(list, row[uid])
 			}
 		}
 
