@@ -97,10 +97,8 @@ func (n *Node) isRegistered() bool {
 // contacts returns the addresses at which this node can ask about its own membership. A node whose join was interrupted
 // may know no members, or only former ones, so it also uses Config.Join.
 func (n *Node) contacts() (addrs []string) {
-	for _, x := range n.servers() {
-		if string(x.ID) != n.identity.Node {
-			addrs = append(addrs, string(x.Address))
-		}
+	for _, x := range n.otherMembers() {
+		addrs = append(addrs, string(x.Address))
 	}
 
 	if n.isJoining() {

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/peer"
 )
@@ -82,8 +80,7 @@ func (n *Node) checkMemberFormats() error {
 		return nil
 	}
 
-	isSelf := func(x raft.Server) bool { return string(x.ID) == n.identity.Node }
-	statuses, _ := n.ask(context.Background(), slices.DeleteFunc(slices.Clone(n.servers()), isSelf))
+	statuses, _ := n.ask(context.Background(), n.otherMembers())
 
 	var answers []answer
 	for _, s := range statuses {

@@ -16,6 +16,16 @@ import (
 
 func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
 
+// otherMembers returns the voters and non-voters other than this node.
+func (n *Node) otherMembers() (list []raft.Server) {
+	for _, x := range n.servers() {
+		if string(x.ID) != n.identity.Node {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
 // otherVoters returns all voters except this node.
 func (n *Node) otherVoters() (list []raft.Server) {
 	for _, x := range n.servers() {
