@@ -14,7 +14,7 @@
 // servers, and notice when one may have lost records. "The archive" in docs/internals/design.md has an
 // overview.
 //
-// An Archiver runs on every node. A Founder runs on an empty node that is about to create or join a cluster.
+// An Archiver runs on every node. A Founder runs in the commands that create a cluster, and on an empty node.
 //
 // DDL can redirect a call, so the state machine lists what unarchived DDL has redefined (engine/redefinition.go), and
 // calls that use those objects wait. Queries of the catalog wait too, but only warn in an outage, because drivers need
@@ -33,7 +33,7 @@
 //
 // The phase is replicated (attachment/state.go), so every later leader knows it.
 //
-//   - None: Nothing waits. When all voters name an empty archive, the phase becomes Attaching. An empty node instead
+//   - None: Nothing waits. When all voters name an empty archive, the phase becomes Attaching. seqd init instead
 //     creates its cluster as Attached.
 //   - Attaching: Nothing waits, and the archive cannot be restored yet. When the archive has caught up, the phase
 //     becomes Attached.
@@ -119,11 +119,18 @@ const (
 
 // Options holds a node's settings. The zero value means that it has no archive.
 type Options struct {
-	Store   Store
-	Margin  *uint64 // The margin of a new attachment. If nil, it is DefaultMargin, or that of the restored archive.
-	Restore string  // ID of the lost cluster that an empty node may replace.
-	// Complete is a cluster ID. With it, the operator states that the copy to restore has all records of that cluster.
-	Complete string
+	Store  Store
+	Margin *uint64 // The margin of a new attachment. If nil, it is DefaultMargin, or that of the restored archive.
+
+	// The following fields are for a Founder.
+
+	Restore  string // ID of the lost cluster that the new one replaces.
+	Complete bool   // The operator states that the copy to restore has all records of that cluster.
+	Hold     bool   // The operator asks for a hold even if the restore needs none.
+	// Unfinished is the ID of a cluster that an interrupted creation may have left in the archive, or "".
+	Unfinished string
+	// RestoreCommand is the command line of seqd restore for this node, which errors show. It may be "".
+	RestoreCommand string
 
 	// PartBytes limits the entries and the part of a snapshot in one record. SnapshotAfter is the least growth between
 	// two snapshots, in bytes. Only tests set them.

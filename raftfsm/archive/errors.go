@@ -91,7 +91,9 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 
 // errUsed tells the operator how to restore an archive. No other message names the ID for that, because the operator
 // must see when the archive was last written.
-func errUsed(target string, v view, tip candidate, restore string, d hold.Decision) error {
+func (f *Founder) errUsed(v view, tip candidate, d hold.Decision) error {
+	target := f.Store.Target()
+
 	// An age would be outdated when clients see the error.
 	written := time.UnixMilli(tip.written).UTC().Format(time.RFC3339)
 	e := problem("the archive at %s belongs to cluster %s, and was last written at %s", target, tip.cluster, written)
@@ -99,13 +101,13 @@ func errUsed(target string, v view, tip candidate, restore string, d hold.Decisi
 		e.Message += fmt.Sprintf(" on %s; %s cannot be read, and has later records if it has been the primary since",
 			tip.Server, strings.Join(v.silent, ", "))
 	}
-	if restore != "" {
-		e.Message += "; --archive-restore names another cluster"
+	if f.Restore != "" {
+		e.Message += "; --from-archive names another cluster"
 	}
 
-	e.Hint = "If that cluster is lost, " + hold.Restore + ". " +
-		"To restore this archive, start all nodes with empty data directories and --archive-restore " +
-		tip.cluster + ". "
+	e.Hint = "If that cluster still exists, join it with --join. " +
+		"For the first start of an unrelated cluster, name another database or schema in --archive. " +
+		"If it is lost, " + hold.Restore + ". "
 
 	newer, hasNewer := v.newerThan(tip)
 	switch {
@@ -114,8 +116,8 @@ func errUsed(target string, v view, tip candidate, restore string, d hold.Decisi
 			"To avoid that, make %s the primary first. ", d.Reason, newer.Server)
 	case d.Hold:
 		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
-			"If you know that %s has every commit up to the loss of the cluster, also pass --archive-complete %s. ",
-			d.Reason, tip.Server, tip.cluster)
+			"If you know that %s has every commit up to the loss of the cluster, add --complete. ",
+			d.Reason, tip.Server)
 	case d.Proven:
 		e.Hint += "The new cluster will be on hold only if the lost one was. " +
 			"If the last write was before the loss, see that section about an outdated archive instead. "
@@ -124,15 +126,15 @@ func errUsed(target string, v view, tip candidate, restore string, d hold.Decisi
 			"Unless you know that it is complete, see that section about an outdated archive instead. ", d.Reason)
 	}
 
-	e.Hint += "If the cluster still exists, join it with --join. " +
-		"An unrelated cluster needs another database or schema in --archive."
+	e.Hint += "To restore this archive, run on one node: " +
+		cmp.Or(f.RestoreCommand, "seqd restore") + " --from-archive " + tip.cluster
 	return e
 }
 
 func errAlive(target, cluster string) error {
-	return problem("cluster %s is not lost: it was writing to the archive at %s after this node had started",
+	return problem("cluster %s is not lost: it was writing to the archive at %s after the restore had begun",
 		cluster, target).
-		WithHint("To replace that cluster anyway, stop all of its nodes, and then restart this node. " +
+		WithHint("To replace that cluster anyway, stop all of its nodes, and then run this command again. " +
 			"To rehearse a restore, use seqd backup --archive.")
 }
 

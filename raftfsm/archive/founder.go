@@ -71,23 +71,29 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 	if c.empty() && len(used) > 0 {
 		return c, d, v.unwritable(used)
 	}
-	if c.empty() && f.Restore == "" {
+	if f.Restore == "" && (c.empty() || f.isUnfinished(c)) {
 		return c, d, nil
 	}
 
 	if err := checkRestorable(f.Store.Target(), c.header); err != nil {
-		if c.empty() {
-			err.Hint += " A new cluster must start without --archive-restore."
-		}
 		return c, d, err
 	}
 
-	d = v.decide(c, f.Complete == c.cluster)
+	d = v.decide(c, f.Complete)
 	if f.Restore != c.cluster {
-		return c, d, errUsed(f.Store.Target(), v, c, f.Restore, d)
+		return c, d, f.errUsed(v, c, d)
+	}
+	if f.Hold && !d.Hold {
+		d = hold.Decision{Hold: true, Reason: "--hold was given"}
 	}
 
 	return c, d, f.alive
+}
+
+// isUnfinished reports whether c holds only what an interrupted creation of this cluster has written. Such a cluster has
+// never served, because a leader first appends a record with its own mark.
+func (f *Founder) isUnfinished(c candidate) bool {
+	return f.Unfinished == f.cluster && c.cluster == f.cluster && c.mark == c.archive && c.stage != closed
 }
 
 // hasStateFor reports whether an earlier attempt has prepared a state that is still valid for c. The tip must be the
@@ -180,6 +186,10 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 // results of check.
 func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Decision) (err error) {
 	mark := rand.Text()
+	if f.Restore == "" && !c.empty() {
+		mark = c.mark // A further interruption must leave the archive recognizable as unfinished.
+	}
+
 	a := attachment.State{
 		Phase:  attachment.Attached,
 		ID:     mark,
@@ -209,6 +219,7 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 
 	h := s.Header
 	h.Cluster = f.cluster
+	h.Index = max(h.Index, c.index) // An unfinished creation may have had a longer log.
 
 	a.Current = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}
 	a.Since = h.Index

@@ -141,10 +141,6 @@ func (a *Archiver) warnOfUnusedOptions(s attachment.State) {
 			"margin", s.Margin,
 			"remedy", "run seqd cluster detach, and drop the table seqd_archive, so that the cluster attaches again")
 	}
-	if a.Restore == a.Cluster {
-		a.warnOnce("", "--archive-restore names this running cluster",
-			"effect", "empty nodes with these options could replace it", "remedy", "remove the option")
-	}
 }
 
 // Status returns this node's view of the archive, or nil if neither the node nor the cluster has one. It does no I/O.

@@ -9,7 +9,7 @@
 //	Backup      seqd restore                          omitting --hold
 //	Survivor    seqd cluster recover                  omitting --hold
 //	Merge       seqd cluster recover --merge          omitting --hold
-//	Archive     empty nodes with --archive-restore    --archive-complete
+//	Archive     seqd restore --from-archive           --complete
 //	Superseded  removing --archive from every voter   none
 //
 // The other ways to leave a history continue from no copy that seqd knows of, and so do not come here:
@@ -19,8 +19,8 @@
 //   - seqd cluster detach is the operator's statement that the disks are current. If the archive later refutes it, the
 //     cluster stops, and its hint leads to a Survivor. Superseded is the way out that release 0.7.0 has offered.
 //   - A dump loses no allocation of its target. Sequences that it leaves incomplete are suspended one by one.
-//   - Empty nodes and reverted disks look like a new cluster and a restart. Only an archive, another node or
-//     --existing-cluster can tell, and it then stops the cluster until the operator starts a new history.
+//   - Empty nodes wait, and a copy of a data directory does not start, until the operator starts a new history.
+//   - A reverted disk looks like a restart. Only an archive or another node can tell, and it then stops the cluster.
 package hold
 
 import (

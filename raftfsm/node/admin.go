@@ -147,7 +147,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	health := n.Health()
 	if !n.life.reached(stageStarted) {
-		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
+		// Report the cluster ID even now. Other nodes take a node without one for an empty node.
 		id := n.callers.published.Load()
 		return peer.Status{
 			ClusterID: id.ClusterID,
@@ -158,7 +158,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 			Health:    &health,
 			Archive:   n.startup.archive.Load(),
 
-			ExistingCluster: n.config.ExistingCluster,
+			ExistingCluster: true,
 		}, nil
 	}
 
@@ -197,6 +197,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	s.AwaitsSpace = n.stall.isFull()
 	s.DataAtRisk = n.DataAtRisk()
 	s.Hold = n.OnHold()
+	s.Unused = n.startup.neverServed.Load() || (n.life.reached(stageReady) && n.Unused())
 
 	if warnings := n.warnings.Load(); warnings != nil {
 		s.Warnings = *warnings

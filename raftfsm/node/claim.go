@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +21,9 @@ import (
 // is left over from a cluster that was replaced, or an unrelated cluster once had this address. The node yields to the
 // caller in three cases:
 //
-//   - The node has no cluster yet. It may then join a cluster, but it must not create one.
-//   - The node's cluster was recently created from nothing, and fewer than three nodes vote in it. That is what a
-//     node does after it has lost its data. The caller may have no quorum, because other nodes lost their data too.
+//   - The node has no cluster yet. It may then join a cluster or be restored, but seqd init refuses to create one.
+//   - The node's cluster was recently created from nothing, and fewer than three nodes vote in it. An operator may
+//     have run seqd init after a loss of data. The caller may have no quorum, because other nodes lost their data too.
 //   - The node's data comes from a restore or a recovery, and the caller is a leader with a quorum. The cluster that
 //     was to be replaced is then serving clients.
 //
@@ -62,6 +63,9 @@ type callers struct {
 	// published is a copy of Node.identity that is safe to read while the node is still looking for its cluster.
 	published atomic.Pointer[peer.Identity]
 
+	// ofEmpty describes the first caller while the node had no cluster, or is nil.
+	ofEmpty atomic.Pointer[string]
+
 	yielded  chan struct{} // See Node.Yielded.
 	yielding sync.Once
 }
@@ -81,12 +85,17 @@ func (c *callers) yield() { c.yielding.Do(func() { close(c.yielded) }) }
 
 // called handles a connection from a member of another cluster.
 func (n *Node) called(call peer.ForeignCall) {
+	by := fmt.Sprintf("node %q (%s) of cluster %s", peer.NameOf(call.From.NodeID), call.Host, call.From.ClusterID)
+	if n.callers.published.Load().ClusterID == "" {
+		n.callers.ofEmpty.CompareAndSwap(nil, &by)
+		return
+	}
+
 	isNew := n.isNew()
 	if !isNew && !n.hasQuorum(call) {
 		return
 	}
 
-	by := fmt.Sprintf("node %q (%s) of cluster %s", peer.NameOf(call.From.NodeID), call.Host, call.From.ClusterID)
 	warn, err := n.noteCaller(call.From, by, isNew)
 	if warn {
 		n.config.Logger.Warn("another cluster has a member at this address", "caller", by, "remedy",
@@ -104,8 +113,7 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
 
-	own := n.callers.published.Load().ClusterID
-	if own == from.ClusterID {
+	if n.callers.published.Load().ClusterID == from.ClusterID {
 		return false, nil // The node has joined the caller's cluster meanwhile.
 	}
 
@@ -125,22 +133,19 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 		claim.by = by
 	}
 
-	if own != "" {
-		n.callers.yield()
-	}
-
+	n.callers.yield()
 	return false, err
 }
 
-// isNew reports whether this node has no cluster yet, or has a cluster that may have been created by accident.
+// isNew reports whether this node has a cluster that may have been created by accident.
 func (n *Node) isNew() bool {
-	n.config.Claim.mu.Lock()
-	founded, own := n.callers.founded, n.callers.published.Load().ClusterID
-	n.config.Claim.mu.Unlock()
-
-	if own == "" {
+	if n.startup.neverServed.Load() {
 		return true
 	}
+
+	n.config.Claim.mu.Lock()
+	founded := n.callers.founded
+	n.config.Claim.mu.Unlock()
 
 	voters := 0
 	if n.life.reached(stageStarted) {
@@ -192,40 +197,55 @@ func (n *Node) hasQuorum(call peer.ForeignCall) bool {
 }
 
 // loadClaim reads the origin of the data, and the claim that an earlier process has recorded. It runs before the node
-// accepts calls.
+// publishes that data's identity.
 func (n *Node) loadClaim() {
-	n.callers.restored = n.store.Dir.Restored()
-	if proof := n.store.Dir.ReadLostCommit(); proof != "" {
-		n.config.Claim.lost.CompareAndSwap(nil, &proof)
-	}
-
-	by, claimed := n.store.Dir.ReadClaim()
-	if !claimed {
-		return
-	}
-
 	claim := n.config.Claim
+	if proof := n.store.Dir.ReadLostCommit(); proof != "" {
+		claim.lost.CompareAndSwap(nil, &proof)
+	}
+
+	restored := n.store.Dir.Restored()
+	by, _ := n.store.Dir.ReadClaim()
 
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
-
-	if by != "" {
-		claim.by = by
-	} else if claim.by == "" {
-		claim.by = "a node of another cluster"
-	}
+	n.callers.restored = restored
+	claim.by = cmp.Or(by, claim.by)
 }
 
-// dropClaim forgets the claim of a node that has joined a cluster. The node must have published its new identity.
-func (n *Node) dropClaim() error {
+// callerOfEmpty describes the member of a cluster that has called this empty node or its predecessor, or returns "".
+func (n *Node) callerOfEmpty() string {
+	return cmp.Or(n.config.Claim.caller(), *cmp.Or(n.callers.ofEmpty.Load(), new("")))
+}
+
+// forgetCaller forgets a claim that concerns data which the node no longer has.
+func (n *Node) forgetCaller() {
 	claim := n.config.Claim
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
 	claim.by = ""
-	return n.store.Dir.RemoveClaim()
 }
 
-// listenPeriod is how long a new node listens for the members of an existing cluster before it creates a cluster.
+// checkClaim blocks until ctx is done if the node has yielded. A standalone node whose cluster could be a mistake first
+// listens for the calls of an existing one. With Config.Join, it asks those addresses instead.
+func (n *Node) checkClaim(ctx context.Context) error {
+	stopped := func() bool { return n.config.Claim.lost.Load() != nil || n.config.Claim.caller() != "" }
+	standalone := n.config.Peer != nil && len(n.config.Join) == 0
+	doubtful := n.store.Dir.Restored() || (n.config.ListenFirst && n.startup.neverServed.Load())
+	if standalone && doubtful && !stopped() {
+		if err := n.listen(ctx); err != nil {
+			return err
+		}
+	}
+
+	if stopped() {
+		return n.stayStopped(ctx)
+	}
+
+	return nil
+}
+
+// listenPeriod is how long a new node listens for the members of an existing cluster before it serves.
 // Every member calls all others once per election timeout (see keepReady).
 func (n *Node) listenPeriod() time.Duration { return n.timing.Election * 3 / 2 }
 
@@ -262,21 +282,19 @@ func (n *Node) YieldError() *sqlstate.Error {
 	if n.callers.restored {
 		rejoin = "This node was restored or recovered. If it replaces that cluster, stop that cluster's nodes and move their data directories aside. " +
 			"To discard this node's data and rejoin that cluster, restart it with an empty data directory and --join."
-	} else if n.store.Fresh() {
-		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
 	}
 
 	return sqlstate.Errorf(sqlstate.CannotConnectNow,
 		"this node does not serve clients, because it runs at the address of a member of another cluster, "+
 			"and both could return the same values: it was called by %s", n.config.Claim.caller()).
 		WithHint("%s To keep this node separate instead, stop that cluster or remove this address from it (seqd cluster remove). Then %s.",
-			rejoin, n.releaseAdvice())
+			rejoin, releaseAdvice(n.store.Dir.ClaimPath()))
 }
 
-// releaseAdvice tells the operator how to make the node forget its claim.
-func (n *Node) releaseAdvice() string {
-	if path := n.store.Dir.ClaimPath(); path != "" {
-		return fmt.Sprintf("stop this node, delete the file %s, and start the node again", path)
+// releaseAdvice tells the operator how to make a node forget the claim that is recorded at path, which may be "".
+func releaseAdvice(path string) string {
+	if path != "" {
+		return fmt.Sprintf("stop this node, delete the file %s, and start the node again", storage.Absolute(path))
 	}
 	return "restart this node"
 }

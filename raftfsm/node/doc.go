@@ -13,6 +13,7 @@
 //	raftlog     the layers above the stored log
 //	transport   Raft's messages
 //	serverlog   Raft's log messages
+//	founding    which cluster a starting node belongs to
 //	health      whether the node can serve, and if not, why
 //	disks       slow disks, and the timeouts that depend on them
 //	transfer    leadership transfers, and which voters are staying
@@ -22,7 +23,7 @@
 //
 // # Goroutines
 //
-// The caller of Open sets the fields of Node, and finds the node's cluster (join.go). Requests run on the goroutines of
+// The caller of Open sets the fields of Node, and finds the node's cluster (find_cluster.go). Requests run on the goroutines of
 // their sessions and connections. The following ones run until the stage stageDown, unless noted. Only the named
 // goroutine changes the state in the right column.
 //
@@ -33,6 +34,7 @@
 //	handleObservations  reports changes of the leader
 //	logEvents           logs them
 //	risk.watch          checks the data directory, if there is one       health.risk
+//	keepOriginal        renews the mark that tells it from a copy
 //	compactor.Run       takes snapshots
 //
 // A node with a cluster port also runs these:

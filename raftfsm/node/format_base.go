@@ -12,8 +12,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node writes only engine.BaseFormat, but a new cluster and the data of an old release begin with an older format.
-// Four rules keep the rest of the code from ever meeting a node that does not support BaseFormat:
+// A node writes only engine.BaseFormat, but the data of an old release begins with an older format. Four rules keep
+// the rest of the code from ever meeting a node that does not support BaseFormat:
 //
 //  1. A leader logs BaseFormat before it proposes anything else. It has applied the older entries by then, under their
 //     own rules. It does not wait for members that are down.
@@ -23,6 +23,12 @@ import (
 //     release can still open its data directory, unless the node has taken a snapshot under a leader of 1.1.0.
 //  4. An old node that starts later stops at the first entry of BaseFormat, as every release does at a newer entry. It
 //     catches up once it is upgraded.
+
+// answer is the status of the node at an address.
+type answer struct {
+	addr   string
+	status peer.Status
+}
 
 // ErrOldMember is wrapped in the error with which a node exits under rule 3. Its text is the remedy.
 var ErrOldMember = errors.New("stop all nodes, upgrade them and start them, " +

@@ -186,7 +186,9 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 		return nil, err
 	}
 
-	n.disks.Note(from, r.Disk)
+	if n.life.reached(stageStarted) {
+		n.disks.Note(from, r.Disk)
+	}
 	n.health.probes.receive(from)
 
 	complaint, err := admin{n: n}.UnavailableReason(ctx)

@@ -1,48 +1,28 @@
 package node
 
 import (
-	"bytes"
 	"context"
 
-	"seqd/engine"
 	"seqd/protocol/sqlstate"
-	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
-// A running standalone node can be told to join another cluster, provided that it holds no data. The node shuts
-// down, discards its one-node cluster, and restarts as if --join had been given. The ordinary startup code then
-// joins the cluster.
+// An administrator can tell an empty node where to join. A serving standalone node can be told too, provided that it
+// holds no data. That node shuts down, discards its one-node cluster, and restarts as if --join had been given.
 
-// Enter handles an administrator's request that this standalone node join another cluster. It checks that the node
-// can do so, and then calls Config.Enter, which restarts the node.
+// Enter handles an administrator's request that this node join a cluster.
 func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply, error) {
 	n := a.n
-	reply := peer.EnterReply{Node: n.identity.Node}
-	if _, err := n.awaitServing(ctx); err != nil {
-		return reply, err
-	}
-	if n.startup.undecided.Load() {
-		return reply, errChoosingCluster
-	}
-	if n.config.Alone != nil {
-		return reply, n.config.Alone
-	}
-	if n.config.Enter == nil {
-		return reply, sqlstate.New(sqlstate.FeatureNotSupported,
-			"this node does not support requests to join another cluster")
-	}
+	own := *n.callers.published.Load()
+	reply := peer.EnterReply{Node: own.NodeID}
 
-	if others := len(n.servers()) - 1; others > 0 {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes",
-			n.name(reply.Node), others+1).
-			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
-	}
-	if !n.Blank() {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse,
-			"node %s cannot join: objects have been created on it, and joining would delete its data",
-			n.name(reply.Node)).
-			WithHint("Start the node with an empty data directory and --join. Alternatively, to keep the node's data, make the other nodes join it.")
+	enter := func(r peer.EnterRequest) { n.startup.entered.Store(&r) }
+	if own.ClusterID != "" {
+		if err := n.checkMayLeave(ctx); err != nil {
+			return reply, err
+		}
+		enter = n.config.Enter
 	}
 
 	anonymous, err := n.config.Peer.Anonymous()
@@ -56,7 +36,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	case err != nil:
 		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow,
 			"could not get the status of the node at %s: %w", r.Addr, err)
-	case status.ClusterID == n.identity.Cluster:
+	case status.Instance == n.process.id || (own.ClusterID != "" && status.ClusterID == own.ClusterID):
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse,
 			"address %s belongs to this node; specify a node of the cluster to join", r.Addr)
 	case status.ClusterID == "" || status.Leader == "":
@@ -69,8 +49,35 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	}
 
 	reply.Cluster = status.ClusterID
-	n.config.Enter(r)
+	enter(r)
 	return reply, nil
+}
+
+// checkMayLeave returns an error unless this node can give up its cluster without losing anything.
+func (n *Node) checkMayLeave(ctx context.Context) error {
+	if _, err := n.awaitServing(ctx); err != nil {
+		return err
+	}
+
+	name := n.name(n.identity.Node)
+	switch members := len(n.servers()); {
+	case n.startup.undecided.Load():
+		return errChoosingCluster
+	case n.config.Alone != nil:
+		return n.config.Alone
+	case n.config.Enter == nil:
+		return sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
+	case members > 1:
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes", name, members).
+			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
+	case !n.Blank():
+		return sqlstate.Errorf(sqlstate.ObjectInUse,
+			"node %s cannot join: objects have been created on it, and joining would delete its data", name).
+			WithHint("To keep the node's data, make the other nodes join it. " +
+				"Only if nobody needs that data, start the node with an empty data directory and --join.")
+	}
+
+	return nil
 }
 
 // Unused reports whether the node is standalone and holds no data, so that storage.Forget would lose nothing. The node
@@ -79,20 +86,9 @@ func (n *Node) Unused() bool { return n.onlyMember() && !n.guard.Differs(n.ident
 
 // Blank reports whether the node's state is identical to that of a newly created cluster, in any locale.
 func (n *Node) Blank() bool {
-	_, store, _ := n.fsm.State()
-	fresh := engine.NewStoreWithLocale(store.Catalog().InitialLocale())
-	if store.Catalog().NextOID() != fresh.Catalog().NextOID() {
+	if n.fsm.Catalog().NextOID() != storage.FirstOID() { // This check needs no copy of the state.
 		return false
 	}
-
-	content := func(s *engine.Store) []byte {
-		var b bytes.Buffer
-		if err := codec.WriteSnapshot(&b, codec.Header{}, s, &codec.Cluster{Format: engine.NewestFormat}); err != nil {
-			return nil
-		}
-		return b.Bytes()
-	}
-
-	have := content(store)
-	return have != nil && bytes.Equal(have, content(fresh))
+	_, store, _ := n.fsm.State()
+	return storage.Pristine(store)
 }

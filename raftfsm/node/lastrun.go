@@ -1,7 +1,7 @@
 package node
 
 import (
-	"path/filepath"
+	"time"
 
 	"seqd/raftfsm/hold"
 	"seqd/raftfsm/lease"
@@ -19,20 +19,28 @@ func (n *Node) reportLastRun() {
 	n.startup.recorded = true
 }
 
-// logNewCluster logs that the node has created a cluster from nothing. seqd cannot tell a first start from a mistyped
-// path or a volume that is not mounted, but a missing parent directory suggests one of those.
-func (n *Node) logNewCluster() {
-	const remedy = "if you expected existing data, stop this node before clients get duplicate IDs, and check --data-dir and that its volume is mounted"
-	dir := n.config.DataDir
-	if absolute, err := filepath.Abs(dir); err == nil {
-		dir = absolute
-	}
+// originalRenewEvery is the interval at which a node renews the mark that tells its data directory from a copy.
+const originalRenewEvery = time.Minute
 
-	n.config.Logger.Info("created a new cluster, because the data directory was empty",
-		"data_dir", dir, "remedy", remedy)
-	if parent := n.store.CreatedParent; parent != "" {
-		n.config.Logger.Warn("created missing parent directories for a new cluster",
-			"parent", parent, "data_dir", dir, "remedy", remedy)
+// keepOriginal renews that mark until the node is down. It has its own goroutine, because a hung disk blocks it.
+func (n *Node) keepOriginal() {
+	tick := time.NewTicker(originalRenewEvery)
+	defer tick.Stop()
+
+	for {
+		select {
+		case <-tick.C:
+			n.renewOriginal()
+		case <-n.life.down():
+			return
+		}
+	}
+}
+
+// renewOriginal logs a failure only for debugging. The old mark stays valid, and a full disk is reported elsewhere.
+func (n *Node) renewOriginal() {
+	if err := n.store.RenewOriginal(); err != nil {
+		n.config.Logger.Debug("could not renew the mark of the original data directory", "error", err)
 	}
 }
 
@@ -62,7 +70,7 @@ func (n *Node) logRestore(last storage.Shutdown) {
 
 func (n *Node) logLastRun(last storage.Shutdown) {
 	switch logger := n.config.Logger; {
-	case last == storage.NeverRan, last == storage.JustRestored:
+	case last == storage.NeverRan, last == storage.JustRestored, last == storage.JustInitialized:
 	case last == storage.Clean:
 		logger.Info("previous shutdown was clean")
 	case last == storage.Unrecorded:

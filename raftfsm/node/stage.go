@@ -12,7 +12,7 @@ import (
 //   - From stageStarted on, all fields of Node are set. A node whose Raft does not start stays in stageOpening.
 //
 // Three things are independent of the stage: whether the node serves (see role.go), how far it has caught up (see
-// catch_up.go), and whether it may still leave its cluster (see choose_cluster.go).
+// catch_up.go), and whether it has decided to keep its cluster (see find_cluster.go).
 type stage uint32
 
 const (

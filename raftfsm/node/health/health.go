@@ -38,7 +38,7 @@ func Of(f Facts) Verdict {
 	case f.Stopping:
 		return unavailable(peer.ReasonStopping, "the server is shutting down")
 	case f.Choosing:
-		return unavailable(peer.ReasonStarting, ChoosingDetail)
+		return unavailable(peer.ReasonStarting, cmp.Or(f.Refusal, ChoosingDetail))
 	case f.Refusal != "":
 		return unavailable(peer.ReasonStarting, f.Refusal)
 	case !f.Started:

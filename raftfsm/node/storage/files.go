@@ -12,10 +12,12 @@ import (
 // package usage.
 const (
 	// The identity file is written last when a directory is initialized. If initFile exists and identityFile does
-	// not, the directory has never held valid data.
+	// not, the directory has never held valid data. For the contents of initFile, see Creation.Remember.
 	identityFile = "identity.json"
 	initFile     = "initializing"
 	lockFile     = "lock"
+	originalFile = "original" // See original.go.
+	waitingFile  = "waiting"  // See vacancy.go.
 
 	// Raft's state. See raftFiles.
 	logFile      = "raft.db"
@@ -42,6 +44,8 @@ const (
 
 	// Temporary files, which a crash can leave behind.
 	newIdentityFile = identityFile + ".tmp"
+	newOriginalFile = originalFile + ".tmp"
+	newWaitingFile  = waitingFile + ".tmp"
 	copiedFile      = logFile + ".new" // See shrink.go.
 	incomingPrefix  = "arriving-"      // See Store.Spool.
 	recoveredDir    = "recovered"      // See replace.go.
@@ -69,8 +73,17 @@ var raftFiles = []dataFile{
 	{name: lostCommitFile, optional: true},
 	{name: verdictFile, optional: true},
 	{name: overwrittenFile, optional: true},
+	{name: originalFile, optional: true},
 	{name: lastRunFile, optional: true},
 	{name: lastBackupFile, optional: true},
+}
+
+// Absolute returns the absolute form of a path, or the path itself if the working directory is unknown.
+func Absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
 }
 
 // syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.

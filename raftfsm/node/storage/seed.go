@@ -2,14 +2,13 @@ package storage
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/peer"
+	"seqd/raftfsm/internal/seams"
 )
 
 // Seed is the state with which a new cluster starts.
@@ -38,13 +37,26 @@ func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, membe
 	return SetTerm(stable, h.Term)
 }
 
-// writeSeed writes the files of a one-node cluster to a new directory. The node's ID serves as its address until the
-// node advertises another. It marks d.identity as restored, and as held if the seed is on hold, but does not write the
-// identity file.
-func (d *Dir) writeSeed(seed Seed) error {
-	d.identity.Held = seed.Store.Catalog().OnHold()
-	d.identity.Restored = true
+// alone returns the members of a one-node cluster. The node's ID serves as its address until it advertises another.
+func alone(node string) raft.Configuration {
+	return raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(node), Address: raft.ServerAddress(node)}}}
+}
 
+// newSeedLog returns a log store that fails instead of waiting if the disk is full.
+func newSeedLog(file seams.Log) *logStore {
+	log := newLogStore(file, func(error) {}, func(error) {})
+	log.stopWaiting()
+	return log
+}
+
+// markRestored records that the seed comes from a restore or a recovery.
+func (id *Identity) markRestored(seed Seed) {
+	id.Restored = true
+	id.Held = seed.Store.Catalog().OnHold()
+}
+
+// writeSeed writes the files of a one-node cluster to a new directory, except for the identity file.
+func (d *Dir) writeSeed(seed Seed) error {
 	snapshots, err := openSnapshots(d.path, hclog.NewNullLogger())
 	if err != nil {
 		return err
@@ -55,33 +67,6 @@ func (d *Dir) writeSeed(seed Seed) error {
 		return err
 	}
 
-	log := newLogStore(file, func(error) {}, func(error) {})
-	log.stopWaiting() // Fail instead of waiting if the disk is full.
-
-	self := raft.Server{ID: raft.ServerID(d.identity.Node), Address: raft.ServerAddress(d.identity.Node)}
-	alone := raft.Configuration{Servers: []raft.Server{self}}
-	return errors.Join(seed.Write(snapshots, log, alone), log.Close())
-}
-
-// Create makes the data directory of a new one-node cluster. It calls seed with the identity of the new node, to get
-// the cluster's state. It fails if the directory already holds data.
-func Create(path, node string, seed func(Identity) Seed) error {
-	d, err := openDataDir(path, "") // Existing data is an error, whichever node it belongs to.
-	if err != nil {
-		return err
-	}
-	defer d.close()
-
-	if !d.fresh {
-		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory",
-			path, peer.NameOf(d.identity.Node))
-	}
-
-	d.identity = NewIdentity(node)
-	writeErr := d.writeSeed(seed(d.identity))
-	if err := errors.Join(writeErr, d.RemoveClaim()); err != nil {
-		return fmt.Errorf("data directory %s: %w", path, err)
-	}
-
-	return d.finish(false /* joining */)
+	log := newSeedLog(file)
+	return errors.Join(seed.Write(snapshots, log, alone(d.identity.Node)), log.Close())
 }
