@@ -76,7 +76,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 // joinFlags returns the flags with which the nodes at the given addresses form a cluster.
 func joinFlags(peers []string) string {
 	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
-		return "--join ADDRESSES_OF_ALL_NODES --bootstrap-expect NUMBER_OF_NODES"
+		return "--join ADDRESSES_OF_ALL_NODES"
 	}
-	return fmt.Sprintf("--join %s --bootstrap-expect %d", phrase.ShellPath(strings.Join(peers, ",")), len(peers))
+	return "--join " + phrase.ShellPath(strings.Join(peers, ","))
 }

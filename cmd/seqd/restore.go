@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"time"
 
 	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/waiting"
 	"seqd/engine"
 	"seqd/protocol/phrase"
 	"seqd/raftfsm/codec"
@@ -15,8 +17,13 @@ import (
 	"seqd/raftfsm/skip"
 )
 
-// restore implements the command "seqd restore", which creates a data directory from a backup.
+// restore implements the command "seqd restore", which creates a data directory from a backup or an archive.
 func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
+	ctx := context.Background()
+	if c.FromArchive != "" {
+		return fillDataDir(ctx, c, func() error { return restoreArchive(ctx, c, out) })
+	}
+
 	b, err := loadBackup(c.File, in, errOut)
 	if err != nil {
 		return err
@@ -31,7 +38,25 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		return err
 	}
 
-	return writeAsOwner(c.DataDir, 0o700, func() error { return restoreDataDir(c, b, options, out, errOut) })
+	return fillDataDir(ctx, c, func() error { return restoreDataDir(c, b, options, out, errOut) })
+}
+
+// fillDataDir calls write as the owner of the data directory, after it has completed c from a waiting server.
+func fillDataDir(ctx context.Context, c *config.Restore, write func() error) error {
+	return writeAsOwner(c.DataDir, 0o700, func() error {
+		server, err := waiting.Find(ctx, c.DataDir, c.Beside)
+		if server != nil {
+			err = server.ApplyToRestore(c)
+		}
+		if err == nil {
+			err = write()
+		}
+		if err == nil {
+			waiting.Await(c.DataDir)
+		}
+
+		return err
+	})
 }
 
 // loadedBackup is a backup that has been read and verified.

@@ -16,7 +16,7 @@ import (
 const procedure = `
 This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the commands for these steps:
   1. Stop the old cluster and its clients. Make sure that lost nodes cannot come back.
-  2. Start the new cluster, and repeat the lost changes. %sStart this node with %s, and any others with empty data directories.
+  2. Start the new cluster, and repeat the lost changes. %sUnless this node is waiting already, start it with %s. Start any others with empty data directories.
      The data lacks all later DDL and setval calls. Repeat them now, because they can move a sequence back.
   3. Advance and resume the sequences. Users of worker IDs have extra steps. Otherwise, run:
        seqd advance ids.yaml --resume

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -132,8 +133,19 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 	name := fmt.Sprintf("node%d", i+1)
 	args := trialNodeArgs(c, i, name, filepath.Join(dir, name))
 
-	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
-	n.Env = append(os.Environ(), "SEQD_ARCHIVE=") // The URL may contain a password.
+	command := func(name string) *exec.Cmd {
+		cmd := exec.Command(self, append([]string{name}, args...)...)
+		cmd.Env = append(os.Environ(), "SEQD_ARCHIVE=") // The URL may contain a password.
+		return cmd
+	}
+
+	if i == 0 {
+		if said, err := command("init").CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("could not create the cluster: %w\n%s", err, bytes.TrimSpace(said))
+		}
+	}
+
+	n := &trialNode{Cmd: command("serve"), ready: make(chan struct{}), exited: make(chan struct{})}
 
 	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
 	// signals each node exactly once.
@@ -151,7 +163,7 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 	return n, nil
 }
 
-// trialNodeArgs returns the command line of the node with index i.
+// trialNodeArgs returns the flags of the node with index i.
 func trialNodeArgs(c *config.Trial, i int, name, dataDir string) []string {
 	var peers []string
 	for j := range trialNodes {
@@ -159,7 +171,6 @@ func trialNodeArgs(c *config.Trial, i int, name, dataDir string) []string {
 	}
 
 	return []string{
-		"serve",
 		"--node-id", name,
 		"--data-dir", dataDir,
 		"--listen", fmt.Sprintf("127.0.0.1:%d", c.Port+i),
@@ -171,11 +182,10 @@ func trialNodeArgs(c *config.Trial, i int, name, dataDir string) []string {
 		proc.ParentFlag(),
 
 		// A temporary cluster is always new, and must not take over an archive.
+		"--ephemeral=false",
 		"--existing-cluster=false",
 		"--archive=",
 		"--archive-margin=",
-		"--archive-restore=",
-		"--archive-complete=",
 	}
 }
 

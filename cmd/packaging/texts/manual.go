@@ -147,7 +147,10 @@ func (p *page) flags(section string, flags []config.Flag) {
 		}
 
 		p.WriteString("\n")
-		p.text(f.Help + " (" + f.Variable + ")")
+		if f.Variable != "" {
+			f.Help += " (" + f.Variable + ")"
+		}
+		p.text(f.Help)
 	}
 }
 

@@ -164,9 +164,9 @@ func (b builder) forCluster(hosts []string) ([]member, string, error) {
 		join = append(join, quoteIPv6(address))
 	}
 
-	settings := fmt.Sprintf("cluster-listen: 0.0.0.0:%s\ncluster-advertise: %s\ncluster-cert: %s\ncluster-key: %s\ncluster-ca: %s\njoin: [%s]\nbootstrap-expect: %d\n",
+	settings := fmt.Sprintf("cluster-listen: 0.0.0.0:%s\ncluster-advertise: %s\ncluster-cert: %s\ncluster-key: %s\ncluster-ca: %s\njoin: [%s]\n",
 		clusterPort, quoteIPv6(net.JoinHostPort(hosts[0], clusterPort)), installed(name+".pem"),
-		installed(name+".key"), installed(caName), strings.Join(join, ", "), len(join))
+		installed(name+".key"), installed(caName), strings.Join(join, ", "))
 
 	return []member{{caName, ca}, {name + ".key", node.KeyPEM}, {name + ".pem", node.CertPEM}}, settings, nil
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -27,7 +28,7 @@ type Flag struct {
 	Group       string
 	Placeholder string // Name of the value, such as FILE; "" for a boolean flag.
 	Default     string
-	Variable    string   // Name of the environment variable.
+	Variable    string   // Name of the environment variable; "" if the flag is only for the command line.
 	Values      []string // The allowed values; nil if the flag is not an enum.
 	Rare        bool     // Whether the help shows the flag only with --all.
 }
@@ -36,7 +37,7 @@ type Flag struct {
 func (f Flag) Usage() string { return strings.TrimSuffix("--"+f.Name+"="+f.Placeholder, "=") }
 
 // HasOwnVariable reports whether the flag's variable is not simply named after the flag.
-func (f Flag) HasOwnVariable() bool { return f.Variable != variableOf(f.Name) }
+func (f Flag) HasOwnVariable() bool { return f.Variable != "" && f.Variable != variableOf(f.Name) }
 
 // firstSentence returns the first sentence of a help text.
 func firstSentence(help string) string {
@@ -69,6 +70,11 @@ func describe(node *kong.Node, name string) Command {
 
 	c.Arguments = strings.Join(arguments, " ")
 	c.Flags = describeFlags(node.Flags)
+	if node.Parent != nil {
+		if _, isInit := structOf(node).(*Init); isInit { // Its details refer to the server for the other flags.
+			c.Flags = slices.DeleteFunc(c.Flags, func(f Flag) bool { return f.Group != "New cluster:" && f.Name != "data-dir" })
+		}
+	}
 	for _, child := range node.Children {
 		c.Commands = append(c.Commands, describe(child, strings.TrimSpace(name+" "+child.Name)))
 	}

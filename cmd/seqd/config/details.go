@@ -5,9 +5,18 @@ package config
 
 // Help returns the detailed description of the command.
 func (*Serve) Help() string {
-	return `SIGTERM or Ctrl-C shuts the server down cleanly. SIGHUP reloads the authentication rules and all certificates.
+	return `A server whose data directory is empty waits until it can join a cluster, or until seqd init or seqd restore has given it one.
+
+SIGTERM or Ctrl-C shuts the server down cleanly. SIGHUP reloads the authentication rules and all certificates.
 
 Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min. A duration without a unit is in seconds (milliseconds for --max-staleness).`
+}
+
+// Help returns the detailed description of the command.
+func (*Init) Help() string {
+	return `The command accepts all flags, variables and configuration keys of "seqd serve". Run it with the server's settings before the server starts, or beside a waiting server, whose settings it then uses. With sudo, it reads the packaged service's /etc/seqd/seqd.yaml. The other nodes join this one.
+
+Never run it to replace lost data, or from a start script, because the sequences of a new cluster start from the beginning.`
 }
 
 // Help returns the detailed description of the command.
@@ -24,7 +33,9 @@ func (*Cluster) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Restore) Help() string {
-	return `Stop all nodes of the old cluster first. The command advances every sequence by an estimate, which may be too small. Pass --hold, and follow the steps that it prints (docs/backup-and-recovery.md#restore-procedure).`
+	return `Stop all nodes of the old cluster first. Run the command before the server starts, or beside a waiting server, whose settings it then uses.
+
+The restore of a file advances every sequence by an estimate, which may be too small. Pass --hold, and follow the steps that the command prints (docs/backup-and-recovery.md#restore-procedure).`
 }
 
 // Help returns the detailed description of the command.

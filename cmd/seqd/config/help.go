@@ -54,7 +54,7 @@ func (h *helpText) overview(root *kong.Node) {
 	h.WriteString("Usage: seqd [<command>] [flags]\n")
 	h.paragraphs(root.Help)
 	h.commands(root)
-	h.paragraphs(`To start a server on 127.0.0.1:5433 with its data in ./seqd-data, run "seqd". ` +
+	h.paragraphs(`To start a server on 127.0.0.1:5433 with its data in ./seqd-data, run "seqd init" once, and then "seqd". ` +
 		`Run "seqd help serve" for its flags, or "seqd help <command>" for those of another command.`)
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"seqd/engine/locale"
+	"seqd/protocol/scram"
 	"seqd/protocol/textfile"
 )
 
@@ -16,13 +17,29 @@ import (
 // users can read a process's command line.
 const PasswordVariable = "SEQD_PASSWORD"
 
-// InitFlags are the server's flags for the initial contents of a new cluster.
+// Init holds the flags of the command "seqd init". They are the server's, so that both can use the same command line,
+// variables and configuration file.
+type Init Serve
+
+// Server returns the flags as those of a server.
+func (i *Init) Server() *Serve { return (*Serve)(i) }
+
+// Validate is like Serve.Validate, but ignores the network. Beside a waiting server, the command may see only some of
+// that server's settings, which need not be valid by themselves.
+func (i *Init) Validate() error {
+	if i.Ephemeral {
+		return errors.New("--ephemeral: such a server creates its cluster by itself, so it needs no seqd init")
+	}
+	return cmp.Or(i.Server().validateListen(), i.Server().validateContents())
+}
+
+// InitFlags describe the initial contents of a new cluster. Only seqd init and an ephemeral server apply them.
 type InitFlags struct {
 	PasswordFile string   `type:"path" placeholder:"FILE" help:"File with the superuser's password, which SEQD_PASSWORD can also set. All TCP clients then need a password. The passwords of an existing cluster are not changed."`
 	Superuser    string   `placeholder:"NAME" help:"Name of the superuser (default: postgres)."`
 	Database     string   `placeholder:"NAME" help:"Database to create, in which --init runs (default: postgres)."`
 	Locale       string   `placeholder:"NAME" help:"Default locale of databases (default: C). Any other, such as en_US.UTF-8, converts the case of all Unicode letters. Strings are always sorted by code point."`
-	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If one fails, the server exits and keeps no changes."`
+	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If one fails, no cluster is created."`
 
 	// ImageLocale is set by the container image when it replaces the postgres image. The user has not asked for it, so
 	// it yields to a configuration file, and an existing cluster can differ from it without a warning.
@@ -30,11 +47,21 @@ type InitFlags struct {
 
 	// Password is the content of --password-file or PasswordVariable; empty if neither is set.
 	Password string `kong:"-"`
+	// Verifier takes the place of Password if seqd init has it from a waiting server.
+	Verifier string `kong:"-"`
+}
+
+// PasswordVerifier returns a SCRAM verifier for the superuser's password, or "" if there is no password.
+func (f *InitFlags) PasswordVerifier() string {
+	if f.Password == "" {
+		return f.Verifier
+	}
+	return scram.NewVerifier(f.Password).String()
 }
 
 // Initializes reports whether a new cluster gets other contents than the default.
 func (f *InitFlags) Initializes() bool {
-	return f.Password != "" || f.Superuser != "" || f.Database != "" || len(f.Init) > 0 || f.InitialLocale() != ""
+	return cmp.Or(f.Password, f.Verifier, f.Superuser, f.Database, f.InitialLocale()) != "" || len(f.Init) > 0
 }
 
 // InitialLocale returns the name of a new cluster's locale, or "" for the default.

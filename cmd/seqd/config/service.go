@@ -1,11 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -60,12 +60,6 @@ type serviceDefaults struct{ ctx *kong.Context }
 
 func (d serviceDefaults) note(format string, args ...any) {
 	fmt.Fprintf(d.ctx.Stderr, "seqd: "+format+"\n", args...)
-}
-
-func (d serviceDefaults) warnAboutDataDir() {
-	for _, warning := range serviceDataDirWarnings() {
-		d.note("warning: %s", warning)
-	}
 }
 
 // given reports whether the command line or the environment sets any of the named flags.
@@ -192,7 +186,6 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 			return err
 		}
 
-		d.warnAboutDataDir()
 		if vacant(s.DataDir) {
 			r.DataDir = s.DataDir
 			d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
@@ -202,19 +195,40 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 		}
 	}
 
-	if s != nil && s.NodeID != "" && samePath(r.DataDir, s.DataDir) && !d.given("node-id") {
+	if s == nil || !samePath(r.DataDir, s.DataDir) {
+		return nil
+	}
+	if s.NodeID != "" && !d.given("node-id") {
 		r.NodeID = s.NodeID
 		d.note("using the node ID %s from %s", s.NodeID, ServiceFile)
 	}
 
+	r.Archive = cmp.Or(r.Archive, s.Archive)
+	r.ArchiveMargin = cmp.Or(r.ArchiveMargin, s.ArchiveMargin)
 	return nil
 }
 
-// vacant reports whether a directory is missing or empty.
-func vacant(dir string) bool {
-	entries, err := os.ReadDir(dir)
-	return errors.Is(err, fs.ErrNotExist) ||
-		(err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }))
+// vacant reports whether a directory is missing, or holds no cluster. A waiting server keeps some files there.
+func vacant(dir string) bool { return !exists(filepath.Join(dir, "identity.json")) }
+
+// serviceFileForInit returns the arguments with which "seqd init" reads the service's settings, or nil. It does so if
+// the user administers the service, and names neither another configuration file nor another data directory.
+func serviceFileForInit(ctx *kong.Context, cli *CLI) []string {
+	if !is[*Init](ctx) || cli.Config != "" || !exists(ServiceFile) || !administersService() {
+		return nil
+	}
+
+	d := serviceDefaults{ctx}
+	args := []string{"--config", ServiceFile}
+	switch s, err := readService(); {
+	case d.given("data-dir") && (err != nil || !samePath(cli.Init.DataDir, s.DataDir)):
+		return nil
+	case err == nil && checkServiceDataDir(s) == nil: // The service has another working directory.
+		args = append(args, "--data-dir", s.DataDir)
+	}
+
+	d.note("using the settings in %s", ServiceFile)
+	return args
 }
 
 // forRecover selects the service's data directory for a preview. The recovery itself replaces a cluster, so the user
@@ -239,7 +253,6 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 				c.Recover.DataDir, s.DataDir)
 		}
 
-		d.warnAboutDataDir()
 		c.Recover.DataDir = s.DataDir
 		d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
 	}

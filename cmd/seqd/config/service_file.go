@@ -14,7 +14,6 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
-	"go.yaml.in/yaml/v3"
 )
 
 // ServiceFile is the configuration file of the packaged service, and ServiceUser is the user who runs the service.
@@ -27,6 +26,9 @@ var (
 // serviceWorkingDir is the service's WorkingDirectory, against which it resolves relative paths. It is a
 // variable so that tests can replace it.
 var serviceWorkingDir = "/var/lib/seqd"
+
+// defaultDataDir is the default of --data-dir.
+const defaultDataDir = "./seqd-data"
 
 // ServiceTLSDir returns the directory that holds the service's certificates.
 func ServiceTLSDir() string { return filepath.Join(filepath.Dir(ServiceFile), "tls") }
@@ -43,7 +45,7 @@ func ServiceUserFor(dir string) string {
 // ReadSettings returns the settings of a configuration file for the service as text, keyed by flag name. The elements
 // of a list are joined with commas.
 func ReadSettings(in io.Reader) (map[string]string, error) {
-	f := &file{workingDir: serviceWorkingDir}
+	f := &file{}
 	if _, err := f.load(in); err != nil {
 		return nil, err
 	}
@@ -90,24 +92,6 @@ func readService() (*Serve, error) {
 	return s, nil
 }
 
-// serviceDataDirWarnings returns the warnings about the key "data-dir" in ServiceFile. It ignores the errors that
-// readService reports.
-func serviceDataDirWarnings() []Warning {
-	in, err := os.Open(ServiceFile)
-	if err != nil {
-		return nil
-	}
-	defer in.Close()
-
-	f := &file{workingDir: serviceWorkingDir}
-	if _, err := f.load(in); err != nil || f.values["data-dir"].Kind != yaml.ScalarNode {
-		return nil
-	}
-
-	_, warnings := f.dataDir()
-	return warnings
-}
-
 // serverOf returns the addresses and paths of a server with the given settings. Relative paths are resolved as the
 // service would resolve them.
 func serverOf(set map[string]string) (*Serve, error) {
@@ -119,6 +103,10 @@ func serverOf(set map[string]string) (*Serve, error) {
 	}
 	s.TLSCert = path(set["tls-cert"])
 	s.NodeID = set["node-id"]
+	s.Archive = set["archive"]
+	if margin, err := strconv.ParseUint(set["archive-margin"], 10, 64); err == nil {
+		s.ArchiveMargin = &margin
+	}
 	s.ClusterListen = set["cluster-listen"]
 	s.ClusterAdvertise = set["cluster-advertise"]
 	s.Certificates = Certificates{
@@ -132,6 +120,14 @@ func serverOf(set map[string]string) (*Serve, error) {
 	}
 
 	return s, s.validateListen()
+}
+
+// inDir resolves a relative path against a directory. An empty path stays empty.
+func inDir(dir, path string) string {
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
 }
 
 // checkServiceDataDir fails if the service's data directory depends on the service's environment, which a command

@@ -20,11 +20,11 @@ var foreignCommands = map[string]string{
 	"start": startAdvice, "server": startAdvice, "stop": stopAdvice, "shutdown": stopAdvice,
 	"status": nodesAdvice, "members": nodesAdvice, "nodes": nodesAdvice,
 	"cluster list": nodesAdvice, "cluster members": nodesAdvice, "cluster nodes": nodesAdvice,
-	"restart": `To restart the packaged service, run "sudo systemctl restart seqd". To restart any other server, stop it with SIGTERM and run "seqd serve".`,
-	"reload":  `To reload the authentication rules and certificates, send the server SIGHUP.`,
-	"feed":    `To keep the IDs of the databases that it has fed unique, run "seqd return --shard" on each of them before its block of IDs runs out (docs/postgresql-tools.md#seqd-return).`,
-	"init":    `No initialization is needed: "seqd serve" creates the data directory.`,
-	"initdb":  `No initialization is needed: "seqd serve" creates the data directory.`,
+	"restart":      `To restart the packaged service, run "sudo systemctl restart seqd". To restart any other server, stop it with SIGTERM and run "seqd serve".`,
+	"reload":       `To reload the authentication rules and certificates, send the server SIGHUP.`,
+	"feed":         `To keep the IDs of the databases that it has fed unique, run "seqd return --shard" on each of them before its block of IDs runs out (docs/postgresql-tools.md#seqd-return).`,
+	"initdb":       `To create a cluster, run "seqd init".`,
+	"cluster init": `To create a cluster, run "seqd init".`,
 }
 
 // UnknownCommand returns an error with advice if the arguments start with a command that seqd does not have, and nil

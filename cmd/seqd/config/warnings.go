@@ -41,18 +41,20 @@ func (c *CLI) Warn(command any, w io.Writer) {
 
 // warnings returns the warnings about the settings of the selected command.
 //
-// Only the server warns about everything that it ignores. The other commands often run in an application's
-// environment or with the server's configuration file, so they warn only about a misspelling of their own variables.
-func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
+// Only the server and seqd init warn about everything that they ignore. The other commands often run in an
+// application's environment or with the server's configuration file, so they warn only about a misspelling of their own
+// variables.
+func warnings(ctx *kong.Context, f *file) []Warning {
 	own := flagsOf(ctx.Flags())
 	all := allFlags(ctx.Model)
-	serving := is[*Serve](ctx)
+	server := serverFlags(ctx)
+	serving := server != nil
 	settable := own.names
 	if serving {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
 
-	list := slices.Concat(sharedSettingWarnings(ctx, f), invisibleValues(ctx), f.warnings)
+	list := slices.Concat(sharedSettingWarnings(ctx, f), invisibleValues(ctx))
 	if is[*Run](ctx) {
 		// The command promises to ignore the user's server. Only the variables of TestFlags are probably meant for it.
 		list = slices.DeleteFunc(list, func(w Warning) bool {
@@ -91,7 +93,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		}
 	}
 
-	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
+	if server.Password != "" && server.AllowUnauthenticated {
 		list = append(list, Warning{
 			"setting has no effect, because a password is set",
 			"allow-unauthenticated",
@@ -99,7 +101,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		})
 	}
 
-	if cli.Serve.Ephemeral && cli.Serve.ExistingCluster {
+	if server.Ephemeral && server.ExistingCluster {
 		list = append(list, Warning{
 			"setting has no effect, because the server is ephemeral",
 			"existing-cluster",
@@ -108,7 +110,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	}
 
 	// SCRAM ignores most other invisible characters.
-	if password := cli.Serve.Password; strings.TrimSpace(password) != password {
+	if password := server.Password; strings.TrimSpace(password) != password {
 		list = append(list, Warning{
 			invisibleValue,
 			"password",
@@ -116,7 +118,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		})
 	}
 
-	return slices.Concat(list, cli.Serve.implausibleValues(), exposedPassword(ctx, cli, f))
+	return slices.Concat(list, server.implausibleValues(), exposedPassword(ctx, server, f))
 }
 
 const invisibleValue = "value contains an invisible character"

@@ -13,12 +13,13 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/initdb"
+	"seqd/engine"
 	"seqd/protocol/scram"
 	"seqd/raftfsm/node"
 	"seqd/server/session/settings"
 )
 
-// initialization applies the flags that describe the contents of a new cluster.
+// initialization applies the flags that describe the contents of a new cluster, if the server is ephemeral.
 type initialization struct {
 	cfg    *config.Serve
 	logger *slog.Logger
@@ -45,12 +46,25 @@ func (i *initialization) callback() func(context.Context) (*node.State, error) {
 	}
 }
 
+// InitialState returns the state of the cluster that seqd init creates.
+func InitialState(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*node.State, error) {
+	if err := checkSessionDefaults(cfg); err != nil {
+		return nil, err
+	}
+	if !cfg.Initializes() {
+		return node.NewState(engine.NewStore()), nil
+	}
+
+	return initialize(ctx, cfg, logger)
+}
+
 // initialize runs package initdb on a temporary in-memory server that has no ports, and returns that server's final
 // state. Clients and other nodes therefore never see a partly initialized cluster.
 func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*node.State, error) {
 	scratch := *cfg
 	scratch.Ephemeral = true
 	scratch.ClusterFlags = config.ClusterFlags{}
+	scratch.ArchiveFlags = config.ArchiveFlags{}
 	scratch.AccessFlags = config.AccessFlags{}
 	scratch.InitFlags = config.InitFlags{}
 

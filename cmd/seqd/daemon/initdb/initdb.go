@@ -18,7 +18,6 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/sqlscript"
 	"seqd/protocol/conninfo"
-	"seqd/protocol/scram"
 )
 
 // defaultName is the name of the superuser and of the database that every new cluster has.
@@ -41,9 +40,9 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 		}
 	}
 
-	if cfg.Password != "" {
+	if verifier := cfg.PasswordVerifier(); verifier != "" {
 		// Send a verifier, so that the password cannot appear in an error message or in the server log.
-		sql := fmt.Sprintf("ALTER ROLE CURRENT_USER PASSWORD '%s'", scram.NewVerifier(cfg.Password))
+		sql := fmt.Sprintf("ALTER ROLE CURRENT_USER PASSWORD '%s'", verifier)
 		if err := i.exec(ctx, user, sql); err != nil {
 			return fmt.Errorf("cannot set the password: %w", err)
 		}

@@ -4,6 +4,7 @@
 package spawn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,22 +132,27 @@ func freePort(chosen string) (addr string, err error) {
 }
 
 func (s *Servers) start(ctx context.Context, n *node) error {
-	args := []string{"serve", "--listen", n.sql, "--data-dir", filepath.Join(s.dir, n.name),
+	args := []string{"--listen", n.sql, "--data-dir", filepath.Join(s.dir, n.name),
 		"--node-id", n.name, "--log-level", "warn", proc.ParentFlag()}
 	if n.peer == "" {
 		args = append(args, "--cluster-listen", "off")
 	} else {
-		args = append(args, "--cluster-listen", n.peer)
-		if n != s.nodes[0] {
-			args = append(args, "--join", s.nodes[0].peer)
-		}
+		args = append(args, "--cluster-listen", n.peer, "--join", s.nodes[0].peer)
 	}
 
 	if s.options.Prelog != nil {
 		args = append(args, "--prelog-max", strconv.FormatUint(*s.options.Prelog, 10))
 	}
 
-	cmd := exec.Command(s.options.Program, args...)
+	if n == s.nodes[0] && n.process == nil {
+		create := exec.CommandContext(ctx, s.options.Program, append([]string{"init"}, args...)...)
+		create.Env = proc.Environment()
+		if said, err := create.CombinedOutput(); err != nil {
+			return fmt.Errorf("could not create a cluster: %w: %s", cmp.Or(ctx.Err(), err), said)
+		}
+	}
+
+	cmd := exec.Command(s.options.Program, append([]string{"serve"}, args...)...)
 
 	// Use a separate process group, so that Ctrl-C reaches only the benchmark.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/daemon"
+	"seqd/cmd/seqd/waiting"
+	"seqd/raftfsm/hold"
+	"seqd/raftfsm/node"
+	"seqd/raftfsm/node/storage"
+)
+
+// restoreArchive implements "seqd restore --from-archive". The new cluster takes over the archive, which fences the old
+// one.
+func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error {
+	if c.Archive == "" {
+		return &config.UsageError{Err: errors.New("--from-archive: requires --archive, or a waiting server that has it")}
+	}
+
+	archived, err := daemon.ArchiveOptions(c.ArchiveFlags)
+	if err != nil {
+		return err
+	}
+	archived.Restore = c.FromArchive
+	archived.Complete = c.Complete
+	archived.Hold = c.Hold
+	archived.RestoreCommand = waiting.Command(&config.Serve{DataDir: c.DataDir}, "restore")
+
+	created, err := node.Create(ctx, node.Config{DataDir: c.DataDir, NodeID: c.NodeID, Archive: archived})
+	if err != nil {
+		return err
+	}
+
+	text := fmt.Sprintf("restored cluster %s from the archive at %s, which was last written %v ago\n"+
+		"%s now holds node %s, the only member of the new cluster %s\n",
+		c.FromArchive, archived.Store.Target(), created.Age.Round(time.Second),
+		storage.Absolute(c.DataDir), created.Node, created.Cluster)
+
+	switch d := created.Decision; {
+	case d.Hold:
+		text += fmt.Sprintf("The new cluster starts on hold, because %s: %s.\nTo end the hold, %s.\n",
+			d.Reason, hold.Effect, hold.Remedy)
+	case d.Proven:
+		text += fmt.Sprintf("Nothing was lost, because %s. The new cluster is on hold only if the lost one was.\n", d.Reason)
+	default:
+		text += fmt.Sprintf("WARNING: the restore has added no hold, although %s.\n"+
+			"Unless you know that the archive is complete, add a hold: %s.\n", d.Reason, hold.Restore)
+	}
+
+	_, err = io.WriteString(out, text+"A waiting server continues by itself. Start all other nodes with empty data directories.\n")
+	return err
+}

@@ -1,0 +1,47 @@
+package waiting
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+
+	"seqd/cmd/seqd/config"
+	"seqd/protocol/connstring"
+	"seqd/protocol/phrase"
+	"seqd/raftfsm/node/storage"
+)
+
+// Command returns the command line with which the operator runs "init" or "restore" beside the server that has the
+// given configuration. It works in any directory.
+func Command(c *config.Serve, name string) string {
+	words := []string{program(), name, "--data-dir", phrase.ShellPath(storage.Absolute(c.DataDir))}
+	switch {
+	case c.ExecPrefix != "":
+		words = append([]string{c.ExecPrefix}, words...)
+	case config.ServiceUserFor(c.DataDir) != "":
+		return "sudo " + strings.Join(words, " ") // The command reads the service's file by itself.
+	}
+
+	if c.ConfigFile != "" && connstring.HasPassword(c.Archive) { // Settings lacks such a URL.
+		words = append(words, "--config", phrase.ShellPath(storage.Absolute(c.ConfigFile)))
+	}
+
+	return strings.Join(words, " ")
+}
+
+// program returns "seqd" if that name leads to this program, and otherwise its path.
+func program() string {
+	self, err := os.Executable()
+	if err != nil {
+		return "seqd"
+	}
+
+	found, _ := exec.LookPath("seqd")
+	a, errA := os.Stat(self)
+	b, errB := os.Stat(found)
+	if errA != nil || (errB == nil && os.SameFile(a, b)) {
+		return "seqd"
+	}
+
+	return phrase.ShellPath(self)
+}
