@@ -67,6 +67,15 @@ func ForTest(tb testing.TB, o Options) *Server {
 	return s
 }
 
+// LaunchForTest is like ForTest, but does not wait until the server is ready.
+func LaunchForTest(tb testing.TB, o Options) *Server {
+	tb.Helper()
+	s := &Server{opts: o}
+	must.OK(tb, s.Launch())
+	closeWithTest(tb, s.Close, s.Tail)
+	return s
+}
+
 // ClusterForTest starts a cluster with StartVoters, and kills it when the test ends. If the test fails, it shows the
 // server logs.
 func ClusterForTest(tb testing.TB, o ClusterOptions) *Cluster {
