@@ -186,7 +186,8 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 		return nil, err
 	}
 
-	if n.life.reached(stageStarted) {
+	started := n.life.reached(stageStarted)
+	if started {
 		n.disks.Note(from, r.Disk)
 	}
 	n.health.probes.receive(from)
@@ -194,6 +195,9 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 	complaint, err := admin{n: n}.UnavailableReason(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if !started { // An empty node may have the address of a leader that has lost its disk.
+		return peer.ProbeReply{Complaint: complaint}.Encode()
 	}
 
 	required, _ := n.caches.invalidations.last()
