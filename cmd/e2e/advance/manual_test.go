@@ -263,7 +263,8 @@ func (c *company) followProcedure(command string) {
 	page := manual.Section(t, restorePage, restoreSection)
 	out := ""
 	for line := range strings.Lines(strings.Join(commandsOf(t, restorePage, restoreSection), "\n")) {
-		if strings.HasPrefix(line, "sudo "+command) && !strings.Contains(line, "--merge") {
+		if strings.HasPrefix(line, "sudo "+command) && !strings.Contains(line, "--merge") &&
+			!strings.Contains(line, "--from-archive") {
 			out = c.run(c.localize(line))
 		}
 	}
