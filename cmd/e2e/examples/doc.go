@@ -11,8 +11,9 @@
 // block with the prompts of a shell ("$ ") or psql ("postgres=# "), the other lines must match the output. A text block
 // without prompts must match the output of the previous command. In shown output, "…" matches anything.
 //
-// Servers run in the background. An interactive psql command selects the connection for the SQL that follows it.
-// Blocks between "made by" comments are generated, and do not run.
+// Servers run in the background. The next command waits until they are ready, except seqd init, which also runs beside
+// empty ones. An interactive psql command selects the connection for the SQL that follows it. Blocks between "made by"
+// comments are generated, and do not run.
 //
 // # Notes
 //

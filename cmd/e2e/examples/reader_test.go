@@ -73,7 +73,8 @@ func newReader(t *testing.T) *reader {
 		_ = shell.Wait()
 	})
 
-	r.standard = &job{command: "exec seqd --data-dir " + filepath.Join(r.scratch, "data")}
+	data := " --data-dir " + filepath.Join(r.scratch, "data")
+	r.standard = &job{command: "seqd init" + data + " && exec seqd" + data}
 	r.start(r.standard)
 	return r
 }
@@ -115,7 +116,12 @@ func (r *reader) ask(command, suffix string) (n int, output string) {
 
 // shell runs a command in the foreground, and returns its exit status.
 func (r *reader) shell(command string) int {
-	r.awaitServers()
+	if strings.HasPrefix(command, "seqd init") {
+		r.awaitLogs(serverReadyOrEmpty)
+	} else {
+		r.awaitServers()
+	}
+
 	status, output := r.ask(command, "; echo $?")
 	r.output = r.read(output)
 	return status
@@ -137,14 +143,20 @@ func (r *reader) running() []*job {
 	return slices.DeleteFunc(append([]*job{r.standard}, r.jobs...), func(j *job) bool { return j == nil || j.pid == 0 })
 }
 
-// serverReady matches the log of a server that has started.
-var serverReady = regexp.MustCompile(`ready:|psql -h`)
+// These patterns match the log of a server that has started, and also that of one that waits for seqd init.
+var (
+	serverReady        = regexp.MustCompile(`ready:|psql -h`)
+	serverReadyOrEmpty = regexp.MustCompile(serverReady.String() + `|first start`)
+)
 
-func (r *reader) awaitServers() {
+func (r *reader) awaitServers() { r.awaitLogs(serverReady) }
+
+// awaitLogs waits until the log of every background command matches a pattern.
+func (r *reader) awaitLogs(want *regexp.Regexp) {
 	for _, j := range r.running() {
 		for deadline := time.Now().Add(seqdserver.StartTimeout); ; time.Sleep(10 * time.Millisecond) {
 			gone := syscall.Kill(j.pid, 0) != nil
-			if serverReady.MatchString(r.read(j.log)) {
+			if want.MatchString(r.read(j.log)) {
 				break
 			}
 			if gone || time.Now().After(deadline) {
