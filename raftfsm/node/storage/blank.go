@@ -20,8 +20,12 @@ const (
 	blankLogMax      = 4 << 20
 )
 
-// deliberate reports whether a command has created the directory's cluster, which is then never blank.
-func (d *Dir) deliberate() bool { return d.identity.Initialized || d.Restored() }
+// deliberate reports whether a command has created the directory's cluster, which is then never blank. Release 1.1.0
+// drops Identity.Initialized when it runs on the directory, but leaves originalFile, which it never writes.
+func (d *Dir) deliberate() bool {
+	_, marked := d.recordedBirth()
+	return d.identity.Initialized || d.Restored() || marked
+}
 
 // isBlank reports whether the verified contents of the directory are those of a blank cluster.
 func (d *Dir) isBlank(c *contents) bool {

@@ -24,10 +24,15 @@ import (
 // place when it replaces the directory's data.
 func (d *Dir) originalPrefix() string { return d.identity.Cluster + " " + d.identity.Node + " " }
 
+// recordedBirth returns the birth time in originalFile, and reports whether that file belongs to the directory's data.
+func (d *Dir) recordedBirth() (birth string, isOwn bool) {
+	text, _ := os.ReadFile(d.file(originalFile)) // An unreadable file is treated like a missing one.
+	return strings.CutPrefix(strings.TrimSuffix(string(text), "\n"), d.originalPrefix())
+}
+
 // isCopy reports whether the directory is known to be a copy.
 func (d *Dir) isCopy() bool {
-	text, _ := os.ReadFile(d.file(originalFile)) // An unreadable file is treated like a missing one.
-	recorded, isOwn := strings.CutPrefix(strings.TrimSpace(string(text)), d.originalPrefix())
+	recorded, isOwn := d.recordedBirth()
 	actual := birthTime(d.file(originalFile))
 	return isOwn && actual != "" && recorded != actual
 }
