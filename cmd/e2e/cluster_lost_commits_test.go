@@ -3,7 +3,6 @@ package e2e
 import (
 	"errors"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
@@ -30,7 +29,7 @@ func TestCommitsLost(t *testing.T) {
 	must.OK(t, c.AwaitApplied())
 
 	for i := 1; i <= 2; i++ {
-		must.OK(t, errors.Join(c.Stop(i), os.CopyFS(c.DataDir(i)+".copy", os.DirFS(c.DataDir(i))),
+		must.OK(t, errors.Join(c.Stop(i), seqdserver.SnapshotDisk(c.DataDir(i), c.DataDir(i)+".copy"),
 			c.Restart(i), c.AwaitVoters()))
 	}
 

@@ -18,8 +18,8 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// TestSecondClusterStops restarts the first node of a cluster with an empty data directory and without --join, while
-// the other node is down. When that node returns, the first must stop serving and say why.
+// TestSecondClusterStops runs seqd init on the first node of a cluster, which has lost its data and has no --join,
+// while the other node is down. When that node returns, the first must stop serving and say why.
 func TestSecondClusterStops(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
@@ -36,7 +36,7 @@ func TestSecondClusterStops(t *testing.T) {
 		DataDir: t.TempDir(),
 		Args:    []string{"--cluster-listen", ports.AddrForTest(t), "--join", peer},
 	})
-	must.OK(t, errors.Join(b.Kill9(), a.Kill9(), os.RemoveAll(first), a.Restart()))
+	must.OK(t, errors.Join(b.Kill9(), a.Kill9(), os.RemoveAll(first), a.Init(), a.Restart()))
 
 	conn := sqltest.Connect(t, a.DSN())
 	conn.Exec("CREATE SEQUENCE s CACHE 1000000; SELECT nextval('s')")

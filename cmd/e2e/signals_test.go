@@ -24,7 +24,7 @@ func TestHarmlessSignals(t *testing.T) {
 
 	for state, c := range map[string]struct{ args, line string }{
 		"serving":           {"", " ready: "},
-		"waiting for peers": {"--cluster-listen " + peers + " --bootstrap-expect 3 --join " + peers, "event loops"},
+		"waiting for peers": {"--cluster-listen " + peers + " --join " + peers, "event loops"},
 	} {
 		t.Run(state, func(t *testing.T) {
 			args := strings.Fields("--ephemeral --listen 127.0.0.1:0 --log-level debug " + c.args)

@@ -29,6 +29,7 @@ save() { for db in "$@"; do dump "${!db}" "$name-${db/ids/seqd}"; done; }
 
 initdb -U postgres -A trust first >/dev/null
 start first 25431
+"$seqd" init --data-dir ids >/dev/null
 "$seqd" serve --data-dir ids --listen 127.0.0.1:25433 --cluster-listen 127.0.0.1:25434 --admin-listen 127.0.0.1:25435 2>ids.log &
 trap 'kill $! || true; for d in first second; do pg_ctl -s -D $d stop 2>/dev/null || true; done; rm -r "$work"' EXIT
 until psql -X port=25433 -c SELECT >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done
