@@ -30,20 +30,22 @@ func withSetting(t *testing.T, setting, line string, mode os.FileMode) []string 
 
 func TestArchiveSettings(t *testing.T) {
 	for _, c := range []struct{ setting, line, want string }{
-		{"", "--archive u", "serve u||"},
-		{"", "--archive u --archive-margin 0 --archive-restore ab12", "serve u|0|ab12"},
-		{"archive: u\narchive_margin: 1e6\narchive-restore: 0012e4", "", "serve u|1000000|0012e4"},
-		{"SEQD_ARCHIVE_MARGIN=5", "--archive u", "serve u|5|"},
-		{"SEQD_ARCHIVE_MARGIN=", "", "serve ||"},
-		{"archive: ''\narchive-margin: ''\narchive-restore:", "", "serve ||"},
-		{"archive: u\narchive-margin: 5\narchive-restore: a",
-			"--archive= --archive-margin= --archive-restore=", "serve ||"},
-		{"SEQD_ARCHIVE_MARGIN=5", "--archive-margin=", "serve ||"},
+		{"", "--archive u", "serve u|"},
+		{"", "--archive u --archive-margin 0", "serve u|0"},
+		{"archive: u\narchive_margin: 1e6", "", "serve u|1000000"},
+		{"SEQD_ARCHIVE_MARGIN=5", "--archive u", "serve u|5"},
+		{"SEQD_ARCHIVE_MARGIN=", "", "serve |"},
+		{"archive: ''\narchive-margin: ''", "", "serve |"},
+		{"archive: u\narchive-margin: 5", "--archive= --archive-margin=", "serve |"},
+		{"SEQD_ARCHIVE_MARGIN=5", "--archive-margin=", "serve |"},
 		{"", "--archive-margin 0", "--archive-margin: requires --archive"},
-		{"archive-restore: a", "", "line 1: --archive-restore: requires --archive"},
+		{"archive-margin: 5", "", "line 1: --archive-margin: requires --archive"},
+		{"", "--archive u --ephemeral", "nothing could restore the archive into such a server"},
+		{"archive-restore: a", "", `run "seqd restore --from-archive ID")`},
+		{"", "--archive-complete=a", `run "seqd restore --from-archive ID --complete")`},
 		{"", "--archive u --archive-margin 1e15", "must be at most 1099511627776"},
 		{"SEQD_ARCHIVE=u", "backup f", "backup []"},
-		{"SEQD_ARCHIVE_RESTORE=a", "backup f", "backup []"},
+		{"SEQD_ARCHIVE_MARGIN=5", "backup f", "backup []"},
 		{"archive: u", "backup f", "backup []"},
 		{"archive: u", "backup f --archive v", "backup [v]"},
 		{"SEQD_BACKUP_ARCHIVE=v", "backup f", "backup [v]"},
@@ -58,16 +60,37 @@ func TestArchiveSettings(t *testing.T) {
 			case command != &cli.Serve:
 				got = "backup [" + cli.Backup.Archive + "]"
 			case cli.Serve.ArchiveMargin == nil:
-				got = fmt.Sprintf("serve %s||%s", cli.Serve.Archive, cli.Serve.ArchiveRestore)
+				got = fmt.Sprintf("serve %s|", cli.Serve.Archive)
 			default:
-				got = fmt.Sprintf("serve %s|%d|%s",
-					cli.Serve.Archive, *cli.Serve.ArchiveMargin, cli.Serve.ArchiveRestore)
+				got = fmt.Sprintf("serve %s|%d", cli.Serve.Archive, *cli.Serve.ArchiveMargin)
 			}
 
 			if !strings.HasSuffix(got, c.want) {
 				t.Errorf("%+v: got %s", c, got)
 			}
 		})
+	}
+}
+
+func TestRestoreSource(t *testing.T) {
+	for line, want := range map[string]string{
+		"f --hold --skip 5 --detach":         "",
+		"--from-archive a":                   "",
+		"--from-archive a --complete":        "",
+		"--from-archive a --hold":            "",
+		"":                                   "or --from-archive",
+		"f --complete":                       "requires --from-archive",
+		"f --from-archive a":                 "cannot be combined with a file",
+		"--from-archive a --dry-run":         "has no dry run",
+		"--from-archive a --skip 5":          "apply to a file",
+		"--from-archive a --detach":          "apply to a file",
+		"--from-archive a --complete --hold": "cannot be combined with --hold",
+		"--from-archive a/b":                 "expected the cluster ID",
+	} {
+		_, _, err := parseLine("restore " + line)
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("restore %s: got %v, want %q", line, err, want)
+		}
 	}
 }
 
@@ -79,7 +102,7 @@ func TestMisplacedURLIsHidden(t *testing.T) {
 	} {
 		for _, c := range [][2]string{
 			{"", "URL"}, {"", "--archive= URL"}, {"", "--archive-margin URL"},
-			{"", "--archive u --archive-restore URL"}, {"", "--archiv=URL"},
+			{"", "restore --from-archive URL"}, {"", "--archiv=URL"},
 			{"", "--archive:URL"}, {"", "--archive port=1 password=hunter2"}, {"", "backup URL"},
 			{"", "restore URL"}, {"", "backup f URL"},
 			{"", "cluster detach URL"}, {"SEQD_ARCHIVE_MARGIN=URL", ""}, {"archive URL", ""},

@@ -1,12 +1,15 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/server/certs"
 )
@@ -117,7 +120,8 @@ func TestServiceDirectories(t *testing.T) {
 	for _, c := range []struct{ line, existing, want string }{
 		{"restore f", "", "DIR/data n1"},
 		{"restore f", "DIR/data/lost+found", "DIR/data n1"},
-		{"restore f", "DIR/data/snapshots", "./seqd-data "},
+		{"restore f", "DIR/data/waiting", "DIR/data n1"},
+		{"restore f", "DIR/data/identity.json", "./seqd-data "},
 		{"restore f", "seqd-data", "./seqd-data "},
 		{"restore f --data-dir ./seqd-data", "", "./seqd-data "},
 		{"restore f --data-dir DIR/data", "", "DIR/data n1"},
@@ -153,6 +157,73 @@ func TestServiceDirectories(t *testing.T) {
 		want := expand(c.want)
 		if got != want && (err == nil || !strings.Contains(c.want, "--") || !strings.HasSuffix(got, want)) {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestInitReadsServiceFile(t *testing.T) {
+	const service, other = "DIR/data n1 app", "DIR/other  "
+	for _, c := range []struct {
+		variable, line, want string
+		asksServer           bool
+	}{
+		{"", "", service, true},
+		{"", "--data-dir DIR/data", service, false},
+		{"", "--database shop", "DIR/data n1 shop", true},
+		{"DIR/data", "", service, true},
+		{"DIR/other", "", other, true},
+		{"", "--data-dir DIR/other", other, false},
+		{"", "--config " + os.DevNull, "./seqd-data  ", true},
+	} {
+		expand := strings.NewReplacer("DIR", useService(t, "data-dir: DIR/data\nnode-id: n1\ndatabase: app")).Replace
+		t.Setenv("SEQD_DATA_DIR", expand(c.variable))
+
+		cli, notes, err := parseLine(expand("init " + c.line))
+		must.OK(t, err)
+
+		i := cli.Init
+		got := i.DataDir + " " + i.NodeID + " " + i.Database
+		noted := strings.Count(notes, ServiceFile) == 1
+		if got != expand(c.want) || noted != (i.NodeID != "") || (i.Beside != Addresses{}) != c.asksServer {
+			t.Errorf("%+v: got %q, the addresses %v and the notes %q", c, got, i.Beside, notes)
+		}
+	}
+}
+
+// TestInitOfServiceReadsPipe matters because the command line is parsed again with the service's file.
+func TestInitOfServiceReadsPipe(t *testing.T) {
+	useService(t, "data-dir: DIR/data")
+
+	r, w, err := os.Pipe()
+	must.OK(t, err)
+	defer r.Close()
+	_, err = w.WriteString("secret\n")
+	must.OK(t, errors.Join(err, w.Close()))
+
+	cli, _, err := parseLine(fmt.Sprint("init --password-file /dev/fd/", r.Fd()))
+	if err != nil || cli.Init.Password != "secret" {
+		t.Errorf("got %+v and %v", cli, err)
+	}
+}
+
+func TestRestoreUsesArchiveOfService(t *testing.T) {
+	for line, want := range map[string]string{
+		"":                     "u 5",
+		"--archive v":          "v 5",
+		"--archive-margin 6":   "u 6",
+		"--data-dir DIR/data":  "u 5",
+		"--data-dir DIR/other": "",
+	} {
+		dir := useService(t, "data-dir: DIR/data\narchive: u\narchive-margin: 5")
+		cli, _, err := parseLine("restore --from-archive a " + strings.ReplaceAll(line, "DIR", dir))
+		must.OK(t, err)
+
+		got := cli.Restore.Archive
+		if margin := cli.Restore.ArchiveMargin; margin != nil {
+			got += fmt.Sprint(" ", *margin)
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
 }

@@ -20,6 +20,12 @@ var synonyms = map[string]string{
 	"metrics": "admin-listen", "node": "node-id", "name": "node-id", "peers": "join", "db": "database",
 }
 
+// replaced maps the names of former settings to advice. The nearest name would mislead.
+var replaced = map[string]string{
+	"archive-restore":  `remove it; to restore an archive, run "seqd restore --from-archive ID"`,
+	"archive-complete": `remove it; to restore an archive without a hold, run "seqd restore --from-archive ID --complete"`,
+}
+
 // nearest returns the name in known that the user most likely meant by key, or "" if no name is similar.
 func nearest(key string, known []string) string {
 	key = strings.TrimPrefix(strings.TrimLeft(key, "-"), "seqd-")
@@ -98,7 +104,9 @@ func suggestFlag(err error, args []string) error {
 		}
 	}
 
-	switch {
+	switch advice := replaced[strings.TrimLeft(typed, "-")]; {
+	case advice != "":
+		return fmt.Errorf("unknown flag %s (%s)", typed, advice)
 	case typed == "-V" || typed == "-v":
 		return fmt.Errorf(`unknown flag %s; to print the version, run "seqd version"`, typed)
 	case !strings.HasPrefix(typed, "--"):

@@ -11,6 +11,8 @@ func TestUnknownCommand(t *testing.T) {
 		"start --data-dir d": `"seqd serve"`,
 		"stop":               "SIGTERM",
 		"feed --once --to d": `"seqd return --shard"`,
+		"initdb":             `"seqd init"`,
+		"cluster init":       `"seqd init"`,
 		"helth":              `"seqd health"?`,
 		"bakcup f":           `"seqd backup"?`,
 		"Serve":              `"seqd serve"?`,

@@ -78,7 +78,8 @@ func warnings(ctx *kong.Context, f *file) []Warning {
 				})
 			}
 		case serving || meant != "":
-			list = append(list, Warning{"unknown environment variable", variable, didYouMean(meant)})
+			hint := cmp.Or(replaced[name], didYouMean(meant))
+			list = append(list, Warning{"unknown environment variable", variable, hint})
 		}
 	}
 
