@@ -24,6 +24,9 @@ func Command(c *config.Serve, name string) string {
 
 	if c.ConfigFile != "" && connstring.HasPassword(c.Archive) { // Settings lacks such a URL.
 		words = append(words, "--config", phrase.ShellPath(storage.Absolute(c.ConfigFile)))
+		if c.ExecPrefix == "" { // The file may have relative paths.
+			words = append([]string{"cd", phrase.ShellPath(storage.Absolute(".")), "&&"}, words...)
+		}
 	}
 
 	return strings.Join(words, " ")

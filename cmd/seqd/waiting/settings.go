@@ -123,6 +123,7 @@ func Await(dir string) {
 type comparison struct {
 	given     []string // Names of the command's flags that are set.
 	different []string
+	lacksURL  bool // The command needs the server's --archive, which Settings omits.
 }
 
 // match gives a command the server's value of a flag. If the command has been given another, that is a difference.
@@ -161,9 +162,14 @@ func show(value any) string {
 }
 
 func (c *comparison) err() error {
+	if c.lacksURL {
+		return errors.New("the server that waits in the data directory has a password in --archive, which it does not pass on, so nothing was changed.\n" +
+			"Run this command again with the server's URL in SEQD_ARCHIVE or --archive")
+	}
 	if len(c.different) == 0 {
 		return nil
 	}
+
 	return errors.New("the server that waits in the data directory has other settings than this command, so nothing was changed: " +
 		strings.Join(c.different, "; ") + ".\nIf this command's settings are right, restart the server with them. Otherwise, correct the command")
 }
@@ -172,6 +178,7 @@ func (c *comparison) err() error {
 func (s *Settings) matchArchive(c *comparison, own *config.ArchiveFlags) {
 	complete(c, "archive-margin", &own.ArchiveMargin, s.ArchiveMargin)
 	own.Archive = cmp.Or(own.Archive, s.Archive)
+	c.lacksURL = own.Archive == "" && s.ArchiveTarget != ""
 	if target := targetOf(own.Archive); target != s.ArchiveTarget {
 		c.different = append(c.different,
 			fmt.Sprintf("--archive is %s here, but %s there", cmp.Or(target, "not set"), cmp.Or(s.ArchiveTarget, "not set")))
