@@ -29,7 +29,12 @@ func TestRecoverDataOfRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	n, err := node.Open(t.Context(), node.Config{DataDir: dir, Logger: slog.New(slog.DiscardHandler)})
+	c := node.Config{DataDir: dir, Logger: slog.New(slog.DiscardHandler)}
+	if _, err := node.Create(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+
+	n, err := node.Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
