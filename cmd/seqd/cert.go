@@ -106,6 +106,7 @@ func serverInstructions(cfg *config.Cert, set *certs.Set, host string) []string 
 	return []string{
 		"To start the server, run:",
 		"  seqd " + flags,
+		`Only for a new cluster, run "seqd init" once, in the same directory.`,
 		"To create a role for clients, run this on the server's machine:",
 		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
 		"To connect from a client that has a copy of " + certs.CACert + ", run:",

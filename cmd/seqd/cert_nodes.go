@@ -65,6 +65,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	fmt.Fprintf(w,
 		"\nCopy %s to each node, without the files named %s and the other nodes' keys. Then start the nodes:\n%s",
 		cfg.Dir, certs.CAKey, commands.String())
+	fmt.Fprintln(w, `Only for a new cluster, then run "seqd init" on one node, in the same directory.`)
 	if err := w.Flush(); err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	return err
 }
 
-// joinFlags returns the flags with which the nodes at the given addresses form a cluster.
+// joinFlags returns the flags with which the nodes at the given addresses find each other.
 func joinFlags(peers []string) string {
 	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
 		return "--join ADDRESSES_OF_ALL_NODES"

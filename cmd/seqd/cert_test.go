@@ -53,6 +53,10 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 			}
 		}
 
+		if !strings.Contains(out.String(), `"seqd init" on one node`) {
+			t.Errorf("the instructions create no cluster:\n%s", &out)
+		}
+
 		got := strings.Contains(out.String(), "seqd cert --dir "+phrase.ShellPath(dir)+" 192.0.2.1 192.0.2.2\n")
 		if got != needsServerFiles {
 			t.Errorf("the command for the server's files is shown: %v, want %v\n%s", got, needsServerFiles, &out)

@@ -10,3 +10,4 @@ if [ -d /run/systemd/system ]; then
   if [ -n "$2" ]; then action=restart; else action=start; fi
   deb-systemd-invoke $action seqd.service >/dev/null || true
 fi
+if [ "$1" = configure ] && [ -z "$2" ]; then first_install; fi

@@ -1,5 +1,5 @@
 # Only a first installation, in which dpkg passes no earlier version, creates the settings. Later, the default
-# settings could start an empty cluster in place of the real one. A symbolic link counts even if its target is missing.
+# settings would hide that the real ones are lost. A symbolic link counts even if its target is missing.
 settings=/etc/seqd/seqd.yaml
 template=/usr/share/seqd/seqd.yaml
 if [ "$1" = configure ] && [ ! -e $settings ] && [ ! -L $settings ]; then

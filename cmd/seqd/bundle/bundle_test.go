@@ -60,6 +60,21 @@ func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	}
 }
 
+// The manual of 1.1.0 has left two settings in the file that a bundle no longer has.
+func TestRenewalKeepsEarlierSettings(t *testing.T) {
+	useService(t, "")
+	bundle := create(t, t.TempDir(), 1, "192.0.2.1", "192.0.2.2", "192.0.2.3")
+	must.OK(t, Install(bundle, io.Discard, io.Discard))
+	settings := content(config.ServiceFile) + "bootstrap-expect: 3\nexisting-cluster: true\n"
+	must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
+
+	var warnings strings.Builder
+	must.OK(t, Install(bundle, io.Discard, &warnings))
+	if got := content(config.ServiceFile); got != settings || warnings.Len() > 0 {
+		t.Errorf("got the settings\n%swant them unchanged, and no warning:\n%s", got, &warnings)
+	}
+}
+
 // Settings cannot be appended to a file in UTF-16, but a renewal adds none.
 func TestSettingsInUTF16(t *testing.T) {
 	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }

@@ -82,6 +82,8 @@ Keep %s in a safe place: it holds private keys, and you need it to renew the cer
 Copy each bundle to its machine, and run there:
   sudo seqd cert --install FILE
   sudo systemctl restart seqd
+Only for a new cluster, then run on one machine:
+  sudo seqd init
 `, report, authority, clients.Path(certs.CACert), cfg.Dir)
 
 	return err
