@@ -68,6 +68,7 @@ jobs:
         run: |
           podman login --username "$GITHUB_ACTOR" --password-stdin "$REGISTRY" <<<"$GH_TOKEN"
           echo "IMAGE=$REGISTRY/${GH_REPO,,}:${TAG#v}" >>"$GITHUB_ENV"
+          echo "TEST_IMAGE=$REGISTRY/${GH_REPO,,}-test:${TAG#v}" >>"$GITHUB_ENV"
       - name: Check that the version is new
         run: |
           releases=$(gh api --paginate "repos/$GH_REPO/releases" --jq '.[].tag_name')
@@ -76,26 +77,34 @@ jobs:
             exit 1
           fi
 
-          if answer=$(skopeo inspect --raw "docker://$IMAGE" 2>&1); then
-            echo "$IMAGE already exists; see docs/internals/releases.md#publishing" >&2
-            exit 1
-          elif ! grep -qE '(manifest|name) unknown' <<<"$answer"; then
-            echo "Cannot determine whether $IMAGE exists: $answer" >&2
-            exit 1
-          fi
+          for image in "$IMAGE" "$TEST_IMAGE"; do
+            if answer=$(skopeo inspect --raw "docker://$image" 2>&1); then
+              echo "$image already exists; see docs/internals/releases.md#publishing" >&2
+              exit 1
+            elif ! grep -qE '(manifest|name) unknown' <<<"$answer"; then
+              echo "Cannot determine whether $image exists: $answer" >&2
+              exit 1
+            fi
+          done
       - name: Attach the files to a draft
         run: |
+          changelog="$GITHUB_SERVER_URL/$GH_REPO/blob/$TAG/CHANGELOG.md"
           gh release create "$TAG" ./* --draft --verify-tag --title "seqd ${TAG#v}" \
-            --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$TAG/CHANGELOG.md). The image is \`$IMAGE\`."
-      - name: Push the image
+            --notes "See the [changelog]($changelog). The image is \`$IMAGE\`, or \`$TEST_IMAGE\` for tests."
+      - name: Push the images
         run: |
-          podman manifest create localhost/release
-          for file in seqd-*-image-*.tar; do
-            podman manifest add localhost/release "docker-archive:$file"
-          done
+          push() {
+            podman manifest create "localhost/release-$1"
+            for file in seqd-*-image-*.tar; do
+              podman manifest add "localhost/release-$1" "docker-archive:$file:localhost/$1:latest"
+            done
 
-          # Only Docker's format keeps the health check.
-          podman manifest push --all --format v2s2 localhost/release "docker://$IMAGE"
+            # Only Docker's format keeps the health check.
+            podman manifest push --all --format v2s2 "localhost/release-$1" "docker://$2"
+          }
+
+          push seqd "$IMAGE"
+          push seqd-test "$TEST_IMAGE"
       - name: Publish the release
         env:
           PRERELEASE: ${{ contains(github.ref_name, '-') }}

@@ -34,7 +34,7 @@ func run(name string, args []string) int {
 	logsink.SurviveClosedPipe()
 	defer logsink.Stderr.Finish()
 
-	code, err := entrypoint.Exec(args, logsink.Stderr)
+	code, err := entrypoint.Exec(name, args, logsink.Stderr)
 	fmt.Fprintln(logsink.Stderr, "seqd:", err)
 	return code
 }

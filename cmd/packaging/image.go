@@ -32,37 +32,44 @@ func writeImage(w io.Writer, r *release, b binary) (name string, err error) {
 	}
 
 	name = fmt.Sprintf("seqd-%s-image-%s.tar", r.version, b.architecture)
-	return name, artifact.WriteImage(w, r.image(b.architecture, files))
+	return name, artifact.WriteImages(w, r.images(b.architecture, files))
 }
 
-// image returns a container image with the given files. Kubernetes replaces pods only if the image's name changes, so
-// the version is one of its tags.
-func (r *release) image(architecture string, files []artifact.File) *artifact.Image {
-	return &artifact.Image{
-		Name:         "localhost/seqd",
+// images returns the container images with the given files, which differ only in their entry point. Kubernetes replaces
+// pods only if the image's name changes, so the version is one of the tags.
+func (r *release) images(architecture string, files []artifact.File) *artifact.Images {
+	return &artifact.Images{
+		Runs: map[string]artifact.Run{
+			"localhost/seqd":      r.imageSettings(entrypoint.Name),
+			"localhost/seqd-test": r.imageSettings(entrypoint.TestName),
+		},
 		Tags:         []string{r.version, "latest"},
 		Architecture: architecture,
 		When:         r.when,
 		Files:        files,
-		Run: artifact.Run{
-			User:         fmt.Sprintf("%[1]d:%[1]d", imageUser),
-			ExposedPorts: map[string]struct{}{"5432/tcp": {}, "5433/tcp": {}, "5533/tcp": {}, "9433/tcp": {}},
-			Env:          []string{"PATH=/usr/local/bin:/usr/bin", "SEQD_DATA_DIR=" + entrypoint.DataDir},
-			Entrypoint:   []string{"/usr/local/bin/docker-entrypoint.sh"},
-			Volumes:      map[string]struct{}{entrypoint.DataDir: {}},
-			WorkingDir:   entrypoint.DataDir,
-			StopSignal:   "SIGTERM",
-			Labels: map[string]string{
-				"org.opencontainers.image.title": "seqd", "org.opencontainers.image.version": r.version,
-				"org.opencontainers.image.description": summary, "org.opencontainers.image.licenses": license,
-			},
-			Healthcheck: artifact.Healthcheck{
-				Test:          []string{"CMD", "/bin/sh", "-c", healthCheck},
-				Interval:      5 * time.Second,
-				Timeout:       10 * time.Second,
-				StartPeriod:   time.Minute,
-				StartInterval: 500 * time.Millisecond,
-			},
+	}
+}
+
+// imageSettings returns the settings of the image whose entry point has the given name.
+func (r *release) imageSettings(entry string) artifact.Run {
+	return artifact.Run{
+		User:         fmt.Sprintf("%[1]d:%[1]d", imageUser),
+		ExposedPorts: map[string]struct{}{"5432/tcp": {}, "5433/tcp": {}, "5533/tcp": {}, "9433/tcp": {}},
+		Env:          []string{"PATH=/usr/local/bin:/usr/bin", "SEQD_DATA_DIR=" + entrypoint.DataDir},
+		Entrypoint:   []string{"/usr/local/bin/" + entry},
+		Volumes:      map[string]struct{}{entrypoint.DataDir: {}},
+		WorkingDir:   entrypoint.DataDir,
+		StopSignal:   "SIGTERM",
+		Labels: map[string]string{
+			"org.opencontainers.image.title": "seqd", "org.opencontainers.image.version": r.version,
+			"org.opencontainers.image.description": summary, "org.opencontainers.image.licenses": license,
+		},
+		Healthcheck: artifact.Healthcheck{
+			Test:          []string{"CMD", "/bin/sh", "-c", healthCheck},
+			Interval:      5 * time.Second,
+			Timeout:       10 * time.Second,
+			StartPeriod:   time.Minute,
+			StartInterval: 500 * time.Millisecond,
 		},
 	}
 }
@@ -94,7 +101,7 @@ func imageFiles(architecture string, program []byte) ([]artifact.File, error) {
 	const toolsPath = "usr/lib/seqd/image"
 
 	files := []artifact.File{
-		{Path: "usr/bin/seqd", Mode: 0o755, Body: program},
+		{Path: entrypoint.Program[1:], Mode: 0o755, Body: program},
 		{Path: toolsPath, Mode: 0o755, Body: tools},
 		{Path: "bin", Link: "usr/bin"},
 		{Path: "usr/share/doc/seqd/copyright", Mode: 0o644, Body: own},
@@ -116,7 +123,8 @@ func imageFiles(architecture string, program []byte) ([]artifact.File, error) {
 	}
 
 	for _, name := range []string{
-		"local/bin/docker-entrypoint.sh", "bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh",
+		"local/bin/" + entrypoint.Name, "local/bin/" + entrypoint.TestName, "local/bin/seqd",
+		"bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh",
 	} {
 		files = append(files, artifact.File{Path: "usr/" + name, Link: "/" + toolsPath})
 	}

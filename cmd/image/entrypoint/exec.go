@@ -1,11 +1,13 @@
 package entrypoint
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,12 +16,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"seqd/protocol/logsink"
+	"seqd/raftfsm/node/storage"
 )
 
-// Exec replaces this process with the command that the arguments and the environment select. It returns only if it
-// fails, with an exit status and the reason.
-func Exec(args []string, log *logsink.Sink) (int, error) {
-	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
+// Exec replaces this process with the command that its name, the arguments and the environment select. It returns only
+// if it fails, with an exit status and the reason.
+func Exec(name string, args []string, log *logsink.Sink) (int, error) {
+	c := Container{Name: name, Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
+	c.Waits = func(dir string) bool {
+		_, waits := storage.Waiting(dir)
+		return waits
+	}
+
 	c.Mounts, c.ReadOnly = mountPoints()
 	c.Unwritable = slices.DeleteFunc(slices.Clone(c.Mounts), func(m string) bool {
 		return unix.Access(m, unix.W_OK|unix.X_OK) == nil
@@ -49,13 +57,6 @@ func Exec(args []string, log *logsink.Sink) (int, error) {
 		_ = os.Chmod(plan.DataDir, 0o700) // The image's directories are open to all users; see prepareDataDir.
 	}
 
-	for _, volume := range plan.Pointers {
-		const text = "seqd keeps its data outside this volume. While this file exists, the container does not start without that data.\n"
-		if err := os.WriteFile(filepath.Join(volume, pointerFile), []byte(text), 0o644); err != nil {
-			fmt.Fprintf(log, "seqd: warning: the data is not on the volume at %s, and may be lost when the container is replaced (%v)\n", volume, err)
-		}
-	}
-
 	if plan.DropIn {
 		// If the root file system is read-only, this fails and seqd creates its socket in the data directory.
 		_ = os.Mkdir(SocketDir, 0o755)
@@ -67,13 +68,32 @@ func Exec(args []string, log *logsink.Sink) (int, error) {
 		}
 	}
 
-	program, err := exec.LookPath(plan.Args[0])
-	if err != nil {
-		return 127, err
+	program := Program
+	if plan.Args[0] != "seqd" {
+		if program, err = exec.LookPath(plan.Args[0]); err != nil {
+			return 127, err
+		}
+	}
+
+	if plan.Init != nil && !storage.HoldsCluster(plan.DataDir) {
+		if err := initialize(plan.Init); err != nil {
+			return 1, fmt.Errorf("the server was not started, because seqd init has failed: %w", err)
+		}
 	}
 
 	log.Finish()
 	return 126, syscall.Exec(program, plan.Args, os.Environ())
+}
+
+// initialize runs seqd init, and kills it if the container is stopped. It drops the report, which asks the user to
+// start the server.
+func initialize(args []string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	cmd := exec.CommandContext(ctx, Program, args...)
+	cmd.Stderr = os.Stderr
+	return errors.Join(cmd.Run(), context.Cause(ctx))
 }
 
 // mountPoints returns all mount points of this process and the read-only ones, or nil if /proc is not mounted.

@@ -3,7 +3,10 @@
 //
 // With a variable of the postgres image, the server listens on all addresses, on PGPORT or 5432. Otherwise it uses port
 // 5433, and listens only on 127.0.0.1 unless a password is set. The superuser, the password, the database and the
-// locale take effect only at the first start.
+// locale take effect only when the cluster is created.
+//
+// A test container and a production container that lacks its volume can have the same variables and arguments. Only the
+// name of the entry point therefore decides whether an empty server waits, or seqd init runs first.
 //
 // In "postgres -c name=value", the parameters for addresses, authentication and TLS set the equivalent flags, and
 // session parameters become defaults. Tuning parameters such as fsync are ignored with a log message, and a parameter
@@ -26,6 +29,16 @@ import (
 	"seqd/server/session/settings"
 )
 
+// Names of the entry point.
+const (
+	Name     = "docker-entrypoint.sh"
+	TestName = "test-entrypoint.sh" // It creates a cluster if there is none.
+)
+
+// Program is the path of seqd. The name "seqd" leads to this package first, because a command from "docker exec" does
+// not pass through the entry point, and seqd init and seqd restore must find the server's data directory.
+const Program = "/usr/bin/seqd"
+
 // Directories of the image.
 const (
 	DataDir           = "/var/lib/seqd"
@@ -38,6 +51,7 @@ const (
 
 // Container describes how a container was started.
 type Container struct {
+	Name     string // The name under which this program runs.
 	Args     []string
 	Env      map[string]string
 	Files    fs.FS    // The container's root directory.
@@ -45,6 +59,8 @@ type Container struct {
 	ReadOnly []string // The mount points that are read-only.
 	// Unwritable lists the mount points in which this process cannot create files. It includes ReadOnly.
 	Unwritable []string
+	// Waits reports whether a server is waiting for data in a directory.
+	Waits func(dir string) bool
 }
 
 // Plan is the command that the entry point runs.
@@ -53,9 +69,9 @@ type Plan struct {
 	Env     map[string]string // Environment variables to add or replace. An empty value counts as unset in seqd.
 	Notes   []string          // Messages for the container's log.
 	DataDir string            // The data directory, or "" if the command uses none.
-	// Pointers lists the volumes to mark with pointerFile.
-	Pointers []string
-	DropIn   bool // The container replaces a postgres container.
+	// Init holds the arguments with which seqd runs first, unless DataDir holds a cluster. It is usually nil.
+	Init   []string
+	DropIn bool // The container replaces a postgres container.
 }
 
 // postgresVariables lists the variables of the postgres image. Other names that start with POSTGRES_ do not count,
@@ -86,6 +102,11 @@ type translator struct {
 // Translate returns the command to run in a container. It has no side effects.
 func Translate(c Container) (Plan, error) {
 	args := c.Args
+	if c.Name == "seqd" {
+		if command, _ := splitCommand(args); command != "init" && command != "restore" {
+			return Plan{Args: append([]string{"seqd"}, args...)}, nil
+		}
+	}
 	if len(args) > 0 && (slices.Contains(programs, args[0]) || (strings.Contains(args[0], "/") && args[0][0] != '-')) {
 		return Plan{Args: args}, nil
 	}
@@ -97,11 +118,12 @@ func Translate(c Container) (Plan, error) {
 	}
 
 	var err error
-	if serves(args) {
-		if args, err = t.translateServer(args); err == nil {
-			err = t.chooseDataDir(true)
-		}
-	} else if slices.Contains(args, "restore") || slices.Contains(args, "recover") {
+	switch command, _ := splitCommand(args); {
+	case command == "serve":
+		args, err = t.forServer(args)
+	case command == "init":
+		args, err = t.forInit(args)
+	case command == "restore" || (command == "cluster" && slices.Contains(args, "recover")):
 		err = t.chooseDataDir(false)
 	}
 
@@ -109,21 +131,71 @@ func Translate(c Container) (Plan, error) {
 	return t.Plan, err
 }
 
-// serves reports whether the arguments start the server, rather than another seqd command.
-func serves(args []string) bool {
-	for len(args) > 0 && strings.HasPrefix(args[0], "--config") && !strings.HasPrefix(args[0], "--config_") {
-		if args[0] == "--config" && len(args) > 1 {
-			args = args[1:]
+// splitCommand returns the command of seqd that the arguments select, and all other arguments. The command is "" if
+// they ask for the help or the version.
+func splitCommand(args []string) (command string, rest []string) {
+	i := 0
+	for ; i < len(args) && strings.HasPrefix(args[i], "--config") && !strings.HasPrefix(args[i], "--config_"); i++ {
+		if args[i] == "--config" {
+			i++
 		}
-		args = args[1:]
 	}
 
-	if slices.Contains(args, "--help") || slices.Contains(args, "--version") ||
-		(len(args) > 0 && args[len(args)-1] == "-h") {
-		return false
+	switch {
+	case slices.Contains(args, "--help") || slices.Contains(args, "--version") ||
+		(len(args) > 0 && args[len(args)-1] == "-h"):
+		return "", args
+	case i >= len(args) || strings.HasPrefix(args[i], "-"):
+		return "serve", args
 	}
 
-	return len(args) == 0 || args[0] == "serve" || strings.HasPrefix(args[0], "-")
+	return args[i], slices.Concat(args[:i], args[i+1:])
+}
+
+// forServer returns the arguments of seqd for the arguments that start a server.
+func (t *translator) forServer(args []string) ([]string, error) {
+	args, err := t.translateOptions(args)
+	if err == nil {
+		args, err = t.translateVariables(args)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if prefix := t.execPrefix(); prefix != "" && !t.given("exec-prefix") {
+		t.set("SEQD_EXEC_PREFIX", prefix)
+	}
+	if t.ephemeral() {
+		return args, t.showDataToEphemeral()
+	}
+
+	// Nodes with --join would each create a cluster of their own, and then none would serve.
+	creates := t.Name == TestName && !t.given("join")
+	err = t.chooseDataDir(creates)
+	if creates {
+		_, flags := splitCommand(args)
+		t.Init = slices.Concat([]string{"init"}, flags, []string{"--data-dir", t.DataDir})
+	}
+
+	return args, err
+}
+
+// forInit returns the arguments of seqd for the arguments of seqd init. A waiting server provides the translated
+// variables itself. They are more exact, because they also depend on that server's arguments.
+func (t *translator) forInit(args []string) ([]string, error) {
+	args, err := t.translateOptions(args)
+	if err == nil {
+		err = t.chooseDataDir(true)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !t.Waits(t.DataDir) {
+		return t.translateVariables(args)
+	}
+
+	t.set("SEQD_SET", "") // The server's list may also have the time zone.
+	return append(args, t.defaults...), nil
 }
 
 // get returns a variable as seqd will see it.
@@ -166,13 +238,8 @@ func relative(file string) string {
 	return cmp.Or(path.Clean(file)[1:], ".")
 }
 
-// translateServer returns the arguments of seqd for the arguments that start a server.
-func (t *translator) translateServer(args []string) ([]string, error) {
-	args, err := t.translateOptions(args)
-	if err != nil {
-		return nil, err
-	}
-
+// translateVariables sets seqd's variables, and completes the arguments that translateOptions has returned.
+func (t *translator) translateVariables(args []string) ([]string, error) {
 	if t.ssl {
 		if t.tls["SEQD_TLS_CERT"] == "" && !t.given("tls-cert") {
 			return nil, errors.New("ssl=on requires ssl_cert_file and ssl_key_file")

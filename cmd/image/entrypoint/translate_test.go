@@ -12,6 +12,7 @@ import (
 const dropIn = "CLUSTER_LISTEN=127.0.0.1:5533 LISTEN=*:5432 PASSWORD=p POSTGRES_READY=true"
 
 type testCase struct {
+	name      string // The name of the entry point.
 	env, args string
 	files     map[string]string
 	// Mount points, separated by spaces. Those that end with "certs" are read-only, and "root" unwritable.
@@ -36,16 +37,18 @@ func (c testCase) translate() (Plan, error) {
 	readOnly := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "certs") })
 	unwritable := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "root") })
 	return Translate(Container{
+		Name:       c.name,
 		Args:       strings.Fields(c.args),
 		Env:        env,
 		Files:      files,
 		Mounts:     mounts,
 		ReadOnly:   readOnly,
 		Unwritable: append(unwritable, readOnly...),
+		Waits:      func(dir string) bool { return c.files[dir+"/waiting"] == "locked" },
 	})
 }
 
-// summary returns a plan's variables without their prefix, followed by its command. It omits the default locale,
+// summary returns a plan's variables without their prefix, followed by its commands. It omits the default locale,
 // which TestLocale checks.
 func summary(p Plan) string {
 	var words []string
@@ -55,11 +58,16 @@ func summary(p Plan) string {
 		}
 	}
 
+	if p.Init != nil {
+		words = slices.Concat(words, p.Init, []string{"&&"})
+	}
+
 	return strings.Join(append(words, p.Args...), " ")
 }
 
 func TestTranslate(t *testing.T) {
 	const p = "POSTGRES_PASSWORD=p"
+	id := "0123456789ab" + strings.Repeat("c", 52)
 	for _, c := range []testCase{
 		// Invocations with seqd's own flags and variables.
 		{args: "--listen 0.0.0.0:5433 --allow-unauthenticated",
@@ -74,6 +82,34 @@ func TestTranslate(t *testing.T) {
 		{env: "POSTGRES_DB=d", args: "psql -c x", want: "psql -c x"},
 		{args: "seqd version", want: "seqd version"},
 		{args: "postgres --version", want: "seqd --version"},
+		{name: "seqd", env: p, args: "--listen :1", mount: PostgresDataDir, want: "seqd --listen :1"},
+		{name: "seqd", env: "POSTGRES_DB=d", args: "init --help", want: "seqd init --help"},
+		// seqd init.
+		{env: p, args: "init -c work_mem=1MB", want: dropIn + " seqd init --set=work_mem=1MB"},
+		{name: "seqd", env: p + " PGDATA=/d", args: "init", mount: "/d", files: map[string]string{"/d/waiting": "stale"},
+			want: strings.Replace(dropIn, " ", " DATA_DIR=/d ", 1) + " seqd init"},
+		{name: "seqd", env: p + " PGDATA=/d TZ=Asia/Tokyo", args: "init", mount: "/d",
+			files: map[string]string{"/d/waiting": "locked"}, want: "DATA_DIR=/d SET= seqd init"},
+		{name: "seqd", args: "restore -", mount: PostgresDataDir,
+			want: "DATA_DIR=" + PostgresDataDir + " seqd restore -"},
+		// The entry point for tests.
+		{name: TestName, env: p, args: "postgres -c work_mem=1MB",
+			want: dropIn + " init --set=work_mem=1MB --data-dir " + DataDir + " && seqd --set=work_mem=1MB"},
+		{name: TestName, args: "--config /c serve --data-dir d",
+			want: "init --config /c --data-dir d --data-dir " + DataDir + "/d && seqd --config /c serve --data-dir d"},
+		{name: TestName, env: p + " SEQD_EPHEMERAL=true", want: dropIn + " seqd"},
+		{name: TestName, env: p + " SEQD_JOIN=127.0.0.1:1", want: dropIn + " seqd"},
+		{name: TestName, args: "restore f", want: "seqd restore f"},
+		// The command that reaches the container.
+		{env: "SEQD_LISTEN=:1 HOSTNAME=db", want: "EXEC_PREFIX=docker exec 0123456789ab seqd",
+			files: map[string]string{"/proc/self/mountinfo": "/docker/containers/" + id + "/hostname /etc/hostname rw"}},
+		{env: "SEQD_LISTEN=:1", want: "EXEC_PREFIX=podman exec 0123456789ab seqd", files: map[string]string{
+			"/proc/self/mountinfo": "/overlay-containers/" + id + "/userdata/.containerenv /run/.containerenv rw"}},
+		{env: "SEQD_LISTEN=:1 KUBERNETES_SERVICE_HOST=192.0.2.1 HOSTNAME=seqd-1",
+			files: map[string]string{"/etc/resolv.conf": "search shop.svc.cluster.local svc.cluster.local\n"},
+			want:  "EXEC_PREFIX=kubectl exec -n shop seqd-1 -- seqd"},
+		{env: "SEQD_LISTEN=:1 KUBERNETES_SERVICE_HOST=192.0.2.1 HOSTNAME=machine", want: "seqd",
+			files: map[string]string{"/proc/self/mountinfo": "/docker/containers/" + id + "/hostname /etc/hostname rw"}},
 		// The time zone.
 		{env: p + " TZ=:Europe/Berlin", want: dropIn + " SET=timezone=Europe/Berlin seqd"},
 		{env: p + " TZ=Asia/Tokyo SEQD_SET=work_mem=1MB", want: dropIn + " SET=work_mem=1MB\ntimezone=Asia/Tokyo seqd"},
@@ -107,7 +143,8 @@ func TestTranslate(t *testing.T) {
 		{env: p + " PGDATA=" + PostgresDataDir + "/new", args: "restore f", mount: PostgresDataDir,
 			files: map[string]string{PostgresDataDir + "/identity.json": ""},
 			want:  "DATA_DIR=" + PostgresDataDir + " seqd restore f", note: "already holds a cluster"},
-		{args: "restore f --data-dir /e", mount: PostgresDataDir, want: "seqd restore f --data-dir /e"},
+		{args: "restore f --data-dir /e", mount: PostgresDataDir, want: "seqd restore f --data-dir /e",
+			note: "is not on the volume"},
 		{args: "doctor", mount: PostgresDataDir, want: "seqd doctor"},
 		{args: "cluster recover", mount: PostgresDataDir,
 			want: "DATA_DIR=" + PostgresDataDir + " seqd cluster recover"},

@@ -9,15 +9,13 @@ import (
 	"strings"
 )
 
-// A container that keeps its data outside the user's volume returns the same values again when it is replaced. The
-// entry point therefore uses the user's volume if it can.
+// A container that keeps its data outside the user's volume loses it when it is replaced. The entry point therefore uses
+// the user's volume if it can.
 //
 // The image declares a volume at DataDir, so a mount there may be anonymous and disappear with the container. Earlier
-// releases kept their data there if they did not recognize the user's volume. If the data is there or in another
-// directory outside the volume, the entry point warns, and leaves pointerFile in the volume. A later container that
-// finds the file but not the data fails.
+// releases kept their data there if they did not recognize the user's volume, and that data is still found.
 
-// pointerFile marks a volume that is unused because the data is in another directory.
+// pointerFile is the file with which release 1.1.0 marked a volume that it did not use for the data.
 const pointerFile = "seqd-data-is-elsewhere"
 
 // within reports whether file is dir or is below it.
@@ -56,7 +54,8 @@ func (t *translator) unrelated(m string) bool {
 	unusable := slices.Contains(t.Unwritable, m)
 	for _, e := range entries {
 		switch e.Name() {
-		case "identity.json", "raft.db", "initializing", "PG_VERSION", pointerFile:
+		case "identity.json", "raft.db", "initializing", "waiting", "waiting.tmp", "other-cluster",
+			"PG_VERSION", pointerFile:
 			return false
 		case "lock", "lost+found", "seqd-tls":
 		default:
@@ -119,16 +118,31 @@ func (t *translator) ephemeral() bool {
 		slices.Contains([]string{"true", "on", "yes", "1"}, strings.ToLower(t.get("SEQD_EPHEMERAL")))
 }
 
-// chooseDataDir selects the data directory. The parameter "server" is false for a restore or a recovery.
-func (t *translator) chooseDataDir(server bool) (err error) {
-	if server && t.ephemeral() {
+// showDataToEphemeral gives an ephemeral server the directory in which another server would find data. seqd refuses to
+// start if that is a cluster.
+func (t *translator) showDataToEphemeral() error {
+	if t.givenDataDir() != "" {
 		return nil
 	}
 
+	other := *t // Its notes do not apply to a server that stores nothing.
+	dir, err := other.findDataDir(other.volumes(), true)
+	if err != nil {
+		return fmt.Errorf("--ephemeral: %w, and remove --ephemeral and SEQD_EPHEMERAL. For a temporary server, mount no such volume", err)
+	}
+	if dir != DataDir && t.holdsData(dir) {
+		t.set("SEQD_DATA_DIR", dir)
+	}
+
+	return nil
+}
+
+// chooseDataDir selects the data directory. The parameter "creates" is true if an empty one gets a new cluster.
+func (t *translator) chooseDataDir(creates bool) (err error) {
 	volumes := t.volumes()
 	dir := t.givenDataDir()
 	if dir == "" {
-		if dir, err = t.findDataDir(volumes, server); err != nil {
+		if dir, err = t.findDataDir(volumes, creates); err != nil {
 			return err
 		}
 		if dir != DataDir {
@@ -140,43 +154,17 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 	}
 
 	t.Plan.DataDir = dir
-	if !server {
+	if t.holdsData(dir) {
 		return nil
 	}
 
-	if !t.holdsData(dir) {
-		for _, v := range volumes {
-			if pointer := path.Join(v, pointerFile); t.exists(pointer) {
-				return fmt.Errorf("an earlier container kept its data outside the volume at %s, and that data is missing, so sequences would return the same values again. "+
-					"Mount that container's data at %s, or follow docs/backup-and-recovery.md#restore-procedure with a new volume. To start without the data, delete %s",
-					v, dir, pointer)
-			}
-		}
-	}
-
-	if onAny(dir, volumes) || (onAny(dir, t.Mounts) && !within(dir, DataDir)) {
-		return nil
-	}
-
-	return t.markUnused(volumes, dir)
-}
-
-// markUnused warns that the data directory is on none of the volumes, and marks those that may have been meant for it.
-// It fails if a new cluster would be created although a volume holds data, or cannot be marked.
-func (t *translator) markUnused(volumes []string, dir string) error {
+	onVolume := onAny(dir, volumes) || (onAny(dir, t.Mounts) && !within(dir, DataDir))
 	for _, v := range volumes {
-		hasData := t.holdsData(v) || t.dataBelow([]string{v}) != ""
-		if !t.holdsData(dir) && !within(dir, DataDir) && (hasData || slices.Contains(t.Unwritable, v)) {
-			return fmt.Errorf("the data directory %s is not on the volume at %s, so its data would be lost when the container is replaced. "+
-				"Mount the volume at %[1]s, or choose a directory on the volume", dir, v)
-		}
-		if !t.holdsData(dir) {
-			t.note("warning: the data directory %s is not on the volume at %s. "+
-				"To keep the data there, delete any file %s in it, and pass --data-dir %[2]s to a new container",
-				dir, v, pointerFile)
-		}
-		if t.likely(v) || hasData || dir == DataDir { // Otherwise, the user has chosen another directory deliberately.
-			t.Pointers = append(t.Pointers, v)
+		if t.exists(path.Join(v, pointerFile)) {
+			t.note("warning: an earlier container kept its data outside the volume at %s. "+
+				"Mount that data at %s, or restore it, because a new cluster would repeat its IDs", v, dir)
+		} else if !onVolume {
+			t.note("warning: the data directory %s is not on the volume at %s. To use that volume, pass --data-dir %[2]s", dir, v)
 		}
 	}
 
@@ -184,7 +172,7 @@ func (t *translator) markUnused(volumes []string, dir string) error {
 }
 
 // findDataDir returns the directory that holds the data, or else the directory in which to create it.
-func (t *translator) findDataDir(volumes []string, server bool) (string, error) {
+func (t *translator) findDataDir(volumes []string, creates bool) (string, error) {
 	// The places in which earlier releases looked, in their order.
 	known := []string{DataDir, PostgresDataDir}
 	if t.DropIn && t.pgdata() != "" {
@@ -218,9 +206,13 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 		return found[0], nil
 	}
 
-	if other := t.dataBelow(volumes); other != "" && server {
-		return "", fmt.Errorf("%s holds seqd's data, but the data directory is %s, so sequences would return the same values again; "+
-			"pass --data-dir with the directory to use", other, wanted)
+	if other := t.dataBelow(volumes); other != "" {
+		problem := fmt.Errorf("%s holds seqd's data, but the data directory is %s; pass --data-dir with the directory to use",
+			other, wanted)
+		if creates {
+			return "", problem
+		}
+		t.note("warning: %v", problem)
 	}
 
 	return wanted, nil

@@ -11,10 +11,12 @@ func TestVolumes(t *testing.T) {
 		home, pg18 = postgresHome, Postgres18DataDir
 		dropIn     = "POSTGRES_PASSWORD=p "
 		id         = "/identity.json"
+		ephemeral  = "SEQD_EPHEMERAL=true"
+		unused     = "is not on the volume at "
 	)
 	for _, c := range []struct {
 		env, args, mount, files string
-		dir, pointers, fails    string
+		dir, warns, fails       string
 	}{
 		// A new cluster is created on the user's volume.
 		{mount: pg18, dir: pg18},
@@ -33,34 +35,35 @@ func TestVolumes(t *testing.T) {
 		{mount: home + "/fixtures", files: home + "/fixtures/a.csv", dir: DataDir},
 		{mount: home + "/root", dir: DataDir},
 		{mount: home + "/fixtures", files: home + "/fixtures/a.csv " + DataDir + id, dir: DataDir},
-		{env: dropIn + "PGDATA=/d", mount: home + "/backups", dir: "/d"},
-		{args: "--data-dir=/d", mount: home + "/backups", dir: DataDir},
-		// The volume is unused. The first container repeats no value, but the next one would.
-		{mount: home + "/a " + home + "/b", dir: DataDir, pointers: home + "/a " + home + "/b"},
-		{mount: home + "/a " + home + "/b", files: home + "/a/" + pointerFile, fails: "that data is missing"},
-		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, dir: pg18, pointers: PostgresDataDir},
-		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, files: PostgresDataDir + "/" + pointerFile,
-			fails: "that data is missing"},
-		{env: dropIn + "PGDATA=/d", mount: "/d/data", dir: "/d", pointers: "/d/data"},
-		{args: "--data-dir=/d", mount: pg18, dir: DataDir, pointers: pg18},
-		{args: "postgres -D /d", mount: pg18, dir: "/d", pointers: pg18},
-		{args: "--data-dir=/d", mount: pg18, files: pg18 + id, fails: "is not on the volume"},
-		{env: "PGDATA=/root", args: "--data-dir=/d", mount: "/root", fails: "is not on the volume"},
-		// The user has followed the warning.
-		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b",
-			files: home + "/b/" + pointerFile, fails: "delete " + home + "/b/"},
+		{env: dropIn + "PGDATA=/d", mount: "/d " + home + "/backups", dir: "/d"},
+		{args: "--data-dir=/d", mount: "/d " + home + "/backups", dir: DataDir},
+		// The volume is unused.
+		{mount: home + "/a " + home + "/b", dir: DataDir, warns: unused + home + "/b"},
+		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, dir: pg18, warns: unused + PostgresDataDir},
+		{env: dropIn + "PGDATA=/d", mount: "/d/data", dir: "/d", warns: unused + "/d/data"},
+		{args: "postgres -D /d", mount: pg18, dir: "/d", warns: unused + pg18},
+		{args: "--data-dir=/d", mount: pg18, files: pg18 + id, dir: DataDir, warns: unused + pg18},
 		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b", dir: DataDir},
-		{env: "SEQD_EPHEMERAL=true", mount: home + "/a " + home + "/b", dir: DataDir},
+		// A server has waited on the volume.
+		{mount: home + "/mine", files: home + "/mine/waiting", dir: home + "/mine"},
+		{args: "init", mount: home + "/mine", files: home + "/mine/other-cluster", dir: home + "/mine"},
+		// An ephemeral server gets the directory only if it holds data.
+		{env: ephemeral, mount: home + "/a " + home + "/b", dir: DataDir},
+		{env: ephemeral, mount: pg18, dir: DataDir},
+		{env: ephemeral, mount: pg18, files: pg18 + id, dir: pg18},
+		{env: dropIn + "PGDATA=/d", args: "--ephemeral", mount: "/d", files: "/d" + id, dir: "/d"},
+		{env: ephemeral, mount: home, files: pg18 + id, fails: "remove --ephemeral"},
 		// The data is found after the mount point or PGDATA has changed.
 		{mount: home, files: home + id, dir: home},
 		{mount: home + "/a " + home + "/b", files: home + "/b" + id, dir: home + "/b"},
 		{mount: home + "/root", files: home + "/root" + id, dir: home + "/root"},
-		{mount: home + "/a", files: home + "/a/old" + id, fails: "holds seqd's data"},
-		{mount: home, files: pg18 + id, fails: pg18 + " holds seqd's data"},
-		{args: "restore f", mount: home, files: home + "/old" + id, dir: PostgresDataDir},
+		{args: "init", mount: home + "/a", files: home + "/a/old" + id, fails: "holds seqd's data"},
+		{args: "init", mount: home, files: pg18 + id, fails: pg18 + " holds seqd's data"},
+		{mount: home, files: pg18 + id, dir: PostgresDataDir, warns: pg18 + " holds seqd's data"},
+		{args: "restore f", mount: home, files: home + "/old" + id, dir: PostgresDataDir, warns: "holds seqd's data"},
 		// An earlier release has ignored the volume.
-		{mount: pg18, files: DataDir + id, dir: DataDir, pointers: pg18},
-		{mount: pg18, files: pg18 + "/" + pointerFile, fails: "that data is missing"},
+		{mount: pg18, files: DataDir + id + " " + pg18 + "/" + pointerFile, dir: DataDir},
+		{mount: pg18, files: pg18 + "/" + pointerFile, dir: pg18, warns: "an earlier container"},
 		{mount: pg18, files: DataDir + id + " " + pg18 + id, fails: "hold seqd's data"},
 		{mount: PostgresDataDir, files: DataDir + id + " " + PostgresDataDir + id, dir: PostgresDataDir},
 	} {
@@ -78,8 +81,10 @@ func TestVolumes(t *testing.T) {
 		}
 
 		dir := cmp.Or(plan.Env["SEQD_DATA_DIR"], DataDir)
-		if err != nil || dir != c.dir || strings.Join(plan.Pointers, " ") != c.pointers {
-			t.Errorf("%+v: got the directory %s, the pointers %v and the error %v", c, dir, plan.Pointers, err)
+		notes := strings.Join(plan.Notes, "\n")
+		warns := strings.Contains(notes, "warning:")
+		if err != nil || dir != c.dir || warns != (c.warns != "") || !strings.Contains(notes, c.warns) {
+			t.Errorf("%+v: got the directory %s, the notes %q and the error %v", c, dir, notes, err)
 		}
 	}
 }

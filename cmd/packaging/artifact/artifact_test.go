@@ -39,8 +39,8 @@ func TestEqualContentGivesEqualBytes(t *testing.T) {
 				return WriteWheel(w, &Wheel{Name: "seqd", Version: "1.0.0", When: when, Scripts: files})
 			},
 			"image": func(w io.Writer) error {
-				image := &Image{Name: "seqd", Tags: []string{"1"}, Architecture: "arm64", When: when, Files: files}
-				return WriteImage(w, image)
+				images := &Images{Runs: map[string]Run{"a": {}, "b": {}}, Tags: []string{"1"}, When: when, Files: files}
+				return WriteImages(w, images)
 			},
 		} {
 			var b bytes.Buffer

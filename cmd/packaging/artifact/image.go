@@ -6,17 +6,18 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"io"
+	"maps"
+	"slices"
 	"time"
 )
 
-// Image is a container image with a single layer.
-type Image struct {
-	Name         string
+// Images describes container images that share their only layer.
+type Images struct {
+	Runs         map[string]Run // The settings of each image, by its name.
 	Tags         []string
 	Architecture string
 	Files        []File
 	When         time.Time
-	Run          Run
 }
 
 // Run holds the container's runtime settings, the "config" object of the OCI image specification.
@@ -82,11 +83,11 @@ func asJSON(x any) []byte {
 	return text
 }
 
-// WriteImage writes an image as a tar archive in the OCI image layout. It includes a manifest.json, which podman
+// WriteImages writes images as one tar archive in the OCI image layout. It includes a manifest.json, which podman
 // and older versions of Docker need.
-func WriteImage(w io.Writer, image *Image) error {
+func WriteImages(w io.Writer, images *Images) error {
 	var layer, plain bytes.Buffer
-	if err := writeTar(&plain, "", image.Files, image.When); err != nil {
+	if err := writeTar(&plain, "", images.Files, images.When); err != nil {
 		return err
 	}
 	if err := compressed(&layer, func(z io.Writer) error { _, err := z.Write(plain.Bytes()); return err }); err != nil {
@@ -96,38 +97,42 @@ func WriteImage(w io.Writer, image *Image) error {
 	var files blobs
 	first := files.add(layerType, layer.Bytes())
 
-	config := files.add(configType, asJSON(map[string]any{
-		"created":      image.When.UTC().Format(time.RFC3339),
-		"architecture": image.Architecture,
-		"os":           "linux",
-		"config":       image.Run,
-		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + SHA256(plain.Bytes())}},
-		"history": []any{map[string]any{
-			"created":    image.When.UTC().Format(time.RFC3339),
-			"created_by": "seqd's make packages",
-		}},
-	}))
-
-	manifest := files.add(manifestType, asJSON(map[string]any{
-		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": []any{first},
-	}))
-
-	manifest.Platform = map[string]string{"os": "linux", "architecture": image.Architecture}
-
-	// An entry of the index has only one name, so the index repeats the manifest for each tag, as docker save does.
-	var names []string
-	var manifests []descriptor
-	for _, tag := range image.Tags {
-		name := image.Name + ":" + tag
-		manifest.Annotations = map[string]string{
-			"org.opencontainers.image.ref.name": tag,
-			"io.containerd.image.name":          name,
-		}
-		names = append(names, name)
-		manifests = append(manifests, manifest)
-	}
-
+	created := images.When.UTC().Format(time.RFC3339)
+	rootfs := map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + SHA256(plain.Bytes())}}
 	path := func(d descriptor) string { return "blobs/sha256/" + d.Digest[len("sha256:"):] }
+
+	var manifests []descriptor
+	var forDocker []any
+	for _, image := range slices.Sorted(maps.Keys(images.Runs)) {
+		config := files.add(configType, asJSON(map[string]any{
+			"created":      created,
+			"architecture": images.Architecture,
+			"os":           "linux",
+			"config":       images.Runs[image],
+			"rootfs":       rootfs,
+			"history":      []any{map[string]any{"created": created, "created_by": "seqd's make packages"}},
+		}))
+
+		manifest := files.add(manifestType, asJSON(map[string]any{
+			"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": []any{first},
+		}))
+		manifest.Platform = map[string]string{"os": "linux", "architecture": images.Architecture}
+
+		// An entry of the index has only one name, so the index repeats the manifest for each tag, as docker save does.
+		var names []string
+		for _, tag := range images.Tags {
+			name := image + ":" + tag
+			manifest.Annotations = map[string]string{
+				"org.opencontainers.image.ref.name": tag,
+				"io.containerd.image.name":          name,
+			}
+			names = append(names, name)
+			manifests = append(manifests, manifest)
+		}
+
+		forDocker = append(forDocker,
+			map[string]any{"Config": path(config), "RepoTags": names, "Layers": []string{path(first)}})
+	}
 
 	files = append(files,
 		File{Path: "oci-layout", Mode: 0o644, Body: []byte(`{"imageLayoutVersion":"1.0.0"}`)},
@@ -140,13 +145,7 @@ func WriteImage(w io.Writer, image *Image) error {
 				"manifests":     manifests,
 			}),
 		},
-		File{
-			Path: "manifest.json",
-			Mode: 0o644,
-			Body: asJSON([]any{
-				map[string]any{"Config": path(config), "RepoTags": names, "Layers": []string{path(first)}},
-			}),
-		})
+		File{Path: "manifest.json", Mode: 0o644, Body: asJSON(forDocker)})
 
-	return writeTar(w, "", files, image.When)
+	return writeTar(w, "", files, images.When)
 }

@@ -17,7 +17,7 @@ func Command(c *config.Serve, name string) string {
 	words := []string{program(), name, "--data-dir", phrase.ShellPath(storage.Absolute(c.DataDir))}
 	switch {
 	case c.ExecPrefix != "":
-		words = append([]string{c.ExecPrefix}, words...)
+		words[0] = c.ExecPrefix + " seqd" // In the image, this name leads here through the entry point.
 	case config.ServiceUserFor(c.DataDir) != "":
 		return "sudo " + strings.Join(words, " ") // The command reads the service's file by itself.
 	}
