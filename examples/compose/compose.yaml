@@ -1,10 +1,14 @@
 # A three-node seqd cluster on one machine, for development and failover tests. See docs/testing.md.
 #
-#   docker compose up --wait
+#   docker compose up -d
+#   docker compose exec seqd1 seqd init
 #   psql 'postgresql://postgres:secret@127.0.0.1:5433,127.0.0.1:5434,127.0.0.1:5435/ids?target_session_attrs=read-write'
 #   docker compose kill seqd1
 #   docker compose start seqd1
 #   docker compose down --volumes
+#
+# The nodes wait, and are not healthy, until seqd init has created the cluster. Run it only once, by hand. A service that
+# ran it would create a new cluster after a loss of the volumes, which repeats IDs.
 
 name: seqd
 
@@ -15,9 +19,9 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 30s
 
-# All nodes get the same settings, because any of them may be the one that creates the cluster.
+# All nodes get the same settings, so seqd init can run on any one of them.
 x-environment: &environment
-  # The superuser's password takes effect only at the first start. Set your own if other machines can reach the ports.
+  # The superuser's password takes effect only in seqd init. Set your own if other machines can reach the ports.
   SEQD_PASSWORD: ${SEQD_PASSWORD:-secret}
   SEQD_DATABASE: ids
   SEQD_CLUSTER_LISTEN: 0.0.0.0:5533
@@ -25,7 +29,6 @@ x-environment: &environment
   SEQD_CLUSTER_KEY: /etc/seqd/seqd-tls/cluster/seqd1.key
   SEQD_CLUSTER_CA: /etc/seqd/seqd-tls/cluster/ca.pem
   SEQD_JOIN: seqd1:5533,seqd2:5533,seqd3:5533
-  SEQD_BOOTSTRAP_EXPECT: "3"
 
 services:
   # Creates a CA and one certificate that all three nodes use on the cluster port, and then exits.

@@ -56,7 +56,7 @@ spec:
               report=$(seqd restore new --dry-run)
               echo "$report"
 
-              # Each cluster has its own file, so a cluster that comes back empty cannot replace the lost one's backup.
+              # Each cluster has its own file, so a new cluster cannot replace the backup of a lost one.
               cluster=${report#*backup of cluster }
               file=${cluster%%,*}.backup
               mv new "$file"

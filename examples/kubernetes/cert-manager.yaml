@@ -1,5 +1,7 @@
 # Creates the two TLS secrets for seqd.yaml with cert-manager. The client port and the cluster port use
 # separate CAs, because any certificate from the cluster's CA gives full control of the cluster.
+#
+# The CAs keep their keys at a renewal, because nodes and clients would not trust a certificate signed by a new key.
 
 apiVersion: cert-manager.io/v1
 kind: Issuer
@@ -17,7 +19,7 @@ spec:
   commonName: seqd nodes
   secretName: seqd-nodes-authority
   duration: 87600h
-  privateKey: {algorithm: ECDSA, size: 256}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   issuerRef: {name: seqd-authorities}
 ---
 apiVersion: cert-manager.io/v1
@@ -52,7 +54,7 @@ spec:
   commonName: seqd
   secretName: seqd-clients-authority
   duration: 87600h
-  privateKey: {algorithm: ECDSA, size: 256}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   issuerRef: {name: seqd-authorities}
 ---
 apiVersion: cert-manager.io/v1

@@ -59,7 +59,7 @@ metadata:
   name: seqd
   labels: {app.kubernetes.io/name: seqd}
 spec:
-  replicas: 3  # Change SEQD_JOIN and SEQD_BOOTSTRAP_EXPECT with it. See docs/kubernetes.md#scaling.
+  replicas: 3  # Change SEQD_JOIN with it. See docs/kubernetes.md#scaling.
   serviceName: seqd-nodes
   # No node becomes ready until a majority is running, so OrderedReady would never start the second pod.
   podManagementPolicy: Parallel
@@ -112,18 +112,15 @@ spec:
         - {name: SEQD_CLUSTER_CERT, value: /etc/seqd/nodes/tls.crt}
         - {name: SEQD_CLUSTER_KEY, value: /etc/seqd/nodes/tls.key}
         - {name: SEQD_CLUSTER_CA, value: /etc/seqd/nodes/ca.crt}
-        # New nodes use these two settings to form or join a cluster. Existing members ignore them.
+        # An empty node looks for its cluster at these addresses, and waits if there is none.
         - {name: SEQD_JOIN, value: "seqd-0.seqd-nodes:5533,seqd-1.seqd-nodes:5533,seqd-2.seqd-nodes:5533"}
-        - {name: SEQD_BOOTSTRAP_EXPECT, value: "3"}
-        # Enable this after the first start, and keep it. See docs/kubernetes.md#preventing-an-empty-cluster.
-        #- {name: SEQD_EXISTING_CLUSTER, value: "true"}
         # Do not make this reference optional, or pods would start without the archive if the secret is missing.
         #- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: seqd-archive, key: url}}}
         ports:
         - {name: postgresql, containerPort: 5433}
         - {name: cluster, containerPort: 5533}
         - {name: admin, containerPort: 9433}
-        startupProbe:  # /healthz responds even while the node loads its Raft log or waits for the archive.
+        startupProbe:  # /healthz responds even while the node loads its Raft log or waits for a cluster.
           httpGet: {path: /healthz, port: admin}
           periodSeconds: 1
           failureThreshold: 60
