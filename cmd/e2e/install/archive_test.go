@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +20,7 @@ import (
 
 const archivePage = "docs/archive.md"
 
-var restoreHint = regexp.MustCompile(`--archive-restore[ =](\w{26})`)
+var restoreHint = regexp.MustCompile(`--from-archive (\w{26})`)
 
 // serveArchive starts a PostgreSQL behind a listener, and prepares it as the manual says. Like a managed service, it
 // requires TLS. The result is the file with its CA's certificate.
@@ -83,17 +82,8 @@ func archiveLifecycle(s *site) {
 			return nil
 		})
 
-		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], ": ID", ": "+used, 1)
-		if restores == 1 { // The next start would show no ID if the cleanup left this setting.
-			complete := "sudo sed -i '$a archive-complete: " + used + "' " + settings
-			steps[3].Commands = slices.Insert(steps[3].Commands, 1, complete)
-			steps[3].Shown = append(steps[3].Shown, "")
-		}
-
+		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], " ID", " "+used, 1)
 		s.play(steps[3:])
-		if !strings.Contains(s.logs(), "left from a finished restore") {
-			t.Errorf("the server log lacks the warning that the manual announces:%s", s.logs())
-		}
 
 		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`,
 			restores)

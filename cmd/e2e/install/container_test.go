@@ -28,6 +28,8 @@ type image struct {
 	Entrypoint, Env []string
 	WorkingDir      string
 	Healthcheck     struct{ Test []string }
+
+	forTests *image // The image seqd-test, which has the same files.
 }
 
 // unpackImage builds the image, reads its configuration and unpacks its only layer.
@@ -55,6 +57,8 @@ func unpackImage(t *testing.T) *image {
 	must.OK(t, json.Unmarshal(files["manifest.json"], &manifest))
 	i := &image{root: t.TempDir()}
 	must.OK(t, json.Unmarshal(files[manifest[0].Config], &struct{ Config *image }{i}))
+	i.forTests = &image{root: i.root}
+	must.OK(t, json.Unmarshal(files[manifest[1].Config], &struct{ Config *image }{i.forTests}))
 	unpack := exec.Command("tar", "--extract", "--gzip", "--same-owner", "--same-permissions", "--directory", i.root)
 	unpack.Stdin = bytes.NewReader(files[manifest[0].Layers[0]])
 
@@ -150,6 +154,12 @@ func (c *container) await(condition func() bool) *container {
 func (c *container) awaitLog(text string, times int) *container {
 	c.t.Helper()
 	return c.await(func() bool { return strings.Count(c.process.Tail(), text) == times })
+}
+
+// awaitEmpty waits until the server says that it waits for data in a directory.
+func (c *container) awaitEmpty(dir string) *container {
+	c.t.Helper()
+	return c.await(func() bool { return strings.Contains(c.process.Tail(), "the data directory "+dir+" is empty") })
 }
 
 func (c *container) stop() {

@@ -3,6 +3,7 @@ package install
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -10,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -22,9 +24,11 @@ func TestImage(t *testing.T) {
 
 	lab := netlab.ForTest(t, 3)
 	i := unpackImage(t)
-	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
-	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i) })
-	t.Run("existing cluster", func(t *testing.T) { testExistingCluster(t, i) })
+	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i.forTests, lab) })
+	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i.forTests) })
+	t.Run("init beside", func(t *testing.T) { testInitBeside(t, i) })
+	t.Run("init before", func(t *testing.T) { testInitBefore(t, i) })
+	t.Run("restore and move", func(t *testing.T) { testRestoreAndMove(t, i) })
 	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
 	t.Run("test flags", func(t *testing.T) { testFlagsForTests(t, i, lab) })
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
@@ -134,43 +138,90 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 func testSlowInitialization(t *testing.T, i *image) {
 	c := i.create(t, ownNetwork, []string{"POSTGRES_PASSWORD=secret"}, initScript(t, "select pg_sleep(600)"))
 	c.start().awaitLog("running initialization script", 1)
-	c.expect(1, "rejecting connections", "pg_isready", "--timeout=0")
+	c.expect(2, "no response", "pg_isready", "--timeout=0")
 
 	if c.healthy() || strings.Contains(c.process.Tail(), "ready") {
 		t.Errorf("the container is healthy or ready during initialization:\n%s", c.process.Tail())
 	}
 
+	must.OK(t, end(c.process, syscall.SIGTERM))
+	c.start().awaitLog("running initialization script", 1) // The first attempt has left no cluster.
+}
+
+// nextval calls nextval over TCP, with the password "secret".
+func (c *container) nextval(want string) {
+	c.t.Helper()
+	c.expect(0, "value "+want+"\n", "psql", "postgresql://postgres:secret@127.0.0.1:5432/postgres",
+		"-Atc", "select 'value ' || nextval('orders')")
+}
+
+// testInitBeside creates the cluster of a waiting container. Its data directory is not the default, and it has no port
+// at which seqd init could find it.
+func testInitBeside(t *testing.T, i *image) {
+	const dir = "/var/lib/postgresql/data"
+	env := []string{"POSTGRES_PASSWORD=secret", "TZ=Asia/Tokyo", "SEQD_SET=work_mem=1MB", "SEQD_CLUSTER_LISTEN=off"}
+	mounts := []mount{i.volume(t, dir), initScript(t, "create sequence orders")}
+	must.OK(t, os.WriteFile(filepath.Join(mounts[0].from, "seqd-data-is-elsewhere"), nil, 0o644)) // From 1.1.0.
+
+	c := i.create(t, ownNetwork, env, mounts...).start().awaitEmpty(dir).awaitLog("an earlier container", 1)
+	c.expect(1, "rejecting connections", "pg_isready", "--timeout=0")
+	if log := c.process.Tail(); c.healthy() || strings.Contains(log, "initialization script") {
+		t.Errorf("the container is healthy, or has run its script:\n%s", log)
+	}
+
+	c.expect(0, " in "+dir+",", "seqd", "init")
+	c.awaitLog(postgresReady, 2).nextval("1")
+	c.expect(1, "already holds a cluster", "seqd", "init")
+	c.stop()
+
+	ephemeral := i.create(t, ownNetwork, append(env, "SEQD_EPHEMERAL=true"), mounts...)
+	ephemeral.expect(2, dir+" holds a cluster", i.Entrypoint...)
+
+	// A container without the volume waits again.
+	i.create(t, ownNetwork, env, mounts[1]).start().awaitEmpty("/var/lib/seqd").stop()
+}
+
+// testInitBefore creates the cluster in a container of its own.
+func testInitBefore(t *testing.T, i *image) {
+	env := []string{"POSTGRES_PASSWORD=secret", "PGDATA=/var/lib/postgresql/17/docker"}
+	mounts := []mount{i.volume(t, "/var/lib/postgresql"), initScript(t, "create sequence orders")}
+	i.create(t, ownNetwork, env, mounts...).expect(0, " in /var/lib/postgresql/17/docker,", i.Entrypoint[0], "init")
+
+	c := i.create(t, ownNetwork, env, mounts...).start().awaitLog(postgresReady, 2)
+	c.nextval("1")
 	c.stop()
 }
 
-// testExistingCluster starts a container with an empty volume, and then with one that has data.
-func testExistingCluster(t *testing.T, i *image) {
-	const forbidden = "--existing-cluster forbids a new cluster"
+// testRestoreAndMove runs the manual's commands that restore a backup in a container, and that confirm a move.
+func testRestoreAndMove(t *testing.T, i *image) {
+	const dir = "/var/lib/seqd"
+	blocks := manual.Blocks(manual.Section(t, "docs/containers.md", "Restoring and moving a volume"))
+	_, restore, _ := strings.Cut(blocks[0].Commands[0], "docker exec -i seqd ")
+	_, confirm, _ := strings.Cut(blocks[1].Commands[0], "localhost/seqd ")
+
 	env := []string{"POSTGRES_PASSWORD=secret"}
-	mounts := []mount{i.volume(t, "/var/lib/postgresql/data"), initScript(t, "create sequence orders")}
-	byVariable := i.create(t, ownNetwork, append(env, "SEQD_EXISTING_CLUSTER=true"), mounts...)
-	plain := i.create(t, ownNetwork, env, mounts...)
+	backups := i.volume(t, "/tmp")
+	c := i.forTests.create(t, ownNetwork, env, backups).start().awaitLog(postgresReady, 2)
+	c.expect(0, "", "seqd", "backup", "/tmp/seqd.backup")
+	c.stop()
 
-	for c, args := range map[*container][]string{byVariable: nil, plain: {"postgres", "--existing-cluster=true"}} {
-		c.start(args...).awaitLog(forbidden, 1)
-		c.expect(1, "rejecting connections", "pg_isready", "--timeout=0")
-		c.expect(2, forbidden, "seqd", "health")
+	volume := i.volume(t, dir)
+	c = i.create(t, ownNetwork, env, backups, volume).start().awaitEmpty(dir)
+	c.expect(0, "starts on hold", "sh", "-c", "cd /tmp; "+restore)
+	c.awaitLog(postgresReady, 2).stop()
 
-		if log := c.process.Tail(); c.healthy() || strings.Contains(log, "initialization script") {
-			t.Errorf("the container is healthy, or has run its script:\n%s", log)
-		}
-		c.stop()
-	}
-
-	plain.start().awaitLog(postgresReady, 2).stop()
-	byVariable.start().awaitLog(postgresReady, 2)
-	byVariable.expect(0, "1\n", "psql", "-U", "postgres", "-Atc", "select nextval('orders')")
-	byVariable.stop()
+	moved := mount{filepath.Join(t.TempDir(), "moved"), dir}
+	must.OK(t, exec.Command("cp", "-a", volume.from, moved.from).Run())
+	c = i.create(t, ownNetwork, env, moved)
+	c.start().awaitLog("is a copy", 1)
+	c.expect(0, "", "sh", "-c", confirm)
+	c.start().awaitLog(postgresReady, 2).stop()
 }
 
 func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 	c := i.create(t, lab.Prefix(0), nil, i.volume(t, "/var/lib/seqd"))
 	c.expect(0, "server.pem", i.Entrypoint[0], "cert")
+	c.expect(0, "created cluster", i.Entrypoint[0], "init")
 	c.start().awaitLog("ready:", 1).awaitLog("no client outside this container can connect", 1).stop()
 	c.start("--listen", "0.0.0.0:5433", "--allow-unauthenticated").
 		awaitLog("socket in /var/lib/seqd, data in /var/lib/seqd", 1).await(c.healthy)
@@ -227,6 +278,11 @@ func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 		nodes = append(nodes, start(lab.Addr(n), lab.Prefix(n)))
 	}
 
+	for _, c := range nodes {
+		c.awaitEmpty("/var/lib/seqd")
+	}
+
+	nodes[0].expect(0, "created cluster", "seqd", "init")
 	for _, c := range nodes {
 		c.awaitLog("ready:", 1).await(c.healthy)
 	}

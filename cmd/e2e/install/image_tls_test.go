@@ -21,6 +21,7 @@ func testArchiveTLS(t *testing.T, i *image, lab *netlab.Lab) {
 	url := "postgres://seqd:secret@" + l.Addr().String() + "/seqd?"
 
 	mounts := []mount{i.volume(t, "/var/lib/seqd"), {ca, "/etc/provider.pem"}}
+	i.create(t, ownNetwork, nil, mounts...).expect(0, "created cluster", i.Entrypoint[0], "init")
 	start := func(parameters string) *container {
 		return i.create(t, lab.Prefix(0), nil, mounts...).start("--archive", url+parameters)
 	}

@@ -37,6 +37,7 @@ func TestMakeInstall(t *testing.T) {
 
 	build(t, "make", "-C", clone, "install", "DESTDIR="+filepath.Join(shared, "installed"))
 	m.run(t, "cp", "-r", "/mnt/installed/usr/local/.", "/usr/local")
+	m.run(t, "seqd", "init", "--data-dir", "/var/tmp/seqd")
 	p, ready, err := proc.StartSeqd(m.command(0, "seqd", "--data-dir", "/var/tmp/seqd"))
 	must.OK(t, err)
 	t.Cleanup(func() { _ = end(p, syscall.SIGKILL) })

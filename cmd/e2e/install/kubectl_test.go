@@ -29,7 +29,6 @@ type kubernetes struct {
 	*pods
 	shell       *interp.Runner
 	literals    map[string]string         // The values in the secret seqd-archive, by key.
-	added       []variable                // The variables from kubectl set env, which kubectl apply keeps.
 	maintenance map[string]maintenancePod // By name.
 
 	scaledDown bool // The StatefulSet has no replicas.
@@ -42,15 +41,13 @@ type maintenancePod struct {
 	spec podSpec
 }
 
-// newKubernetes starts three pods with the sequence orders. The shell's directory has copies of the manifests.
+// newKubernetes installs three pods with the sequence orders. The shell's directory has copies of the manifests.
 func newKubernetes(t *testing.T) *kubernetes {
 	t.Helper()
 
 	k := &kubernetes{pods: newPods(t, 3), literals: map[string]string{}, maintenance: map[string]maintenancePod{}}
 	k.secrets()
-	k.startAll()
-	k.awaitReady()
-	k.sql("seqd-0", "create sequence orders")
+	k.scaledDown = true
 
 	dir := t.TempDir()
 	must.OK(t, os.CopyFS(dir, os.DirFS(filepath.Join(repository(t), "examples/kubernetes"))))
@@ -58,6 +55,8 @@ func newKubernetes(t *testing.T) *kubernetes {
 	var err error
 	k.shell, err = interp.New(interp.Dir(dir), interp.ExecHandlers(k.dispatch))
 	must.OK(t, err)
+
+	k.follow(k.code("Installing", 3) + k.code("Installing", 4))
 	return k
 }
 
@@ -117,10 +116,6 @@ func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 	if patch, ok := strings.CutPrefix(line, "patch secret seqd-archive -p "); ok {
 		return k.patchSecret(patch)
 	}
-	if settings, ok := strings.CutPrefix(line, "set env statefulset/seqd "); ok {
-		k.setEnv(strings.Fields(settings))
-		return nil
-	}
 	if pods, ok := strings.CutSuffix(line, " --for=condition=Ready --timeout=10s"); ok {
 		return k.checkReady(strings.Split(pods, " pod/")[1:])
 	}
@@ -132,6 +127,8 @@ func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 			return interp.ExitStatus(1)
 		}
 		k.awaitReady()
+	case "wait statefulset/seqd --for=jsonpath={.status.replicas}=3 --timeout=10m",
+		"wait pod -l app.kubernetes.io/name=seqd --for=jsonpath={.status.phase}=Running --timeout=10m":
 	case "apply -f seqd.yaml":
 		k.apply()
 	case "rollout restart statefulset/seqd":
@@ -146,9 +143,6 @@ func (k *kubernetes) kubectl(h interp.HandlerContext, args []string) error {
 		k.deletePod(0)
 	case "delete pod seqd-2":
 		k.deletePod(2)
-	case "delete pod -l app.kubernetes.io/name=seqd":
-		k.stopAll()
-		k.startAll()
 	case "scale statefulset/seqd --replicas=0":
 		k.stopAll()
 		k.scaledDown = true
@@ -180,7 +174,6 @@ func (k *kubernetes) apply() {
 	must.OK(k.t, err)
 	k.set = objects["StatefulSet"]
 	container := &k.set.Spec.Template.Spec.Containers[0]
-	container.Env = append(container.Env, k.added...)
 	k.resolve(container.Env)
 	k.revision++
 
@@ -193,25 +186,6 @@ func (k *kubernetes) apply() {
 		k.scaledDown = false
 		k.startAll()
 	}
-}
-
-// setEnv sets variables of the servers, as NAME=VALUE, or removes them, as NAME-.
-func (k *kubernetes) setEnv(settings []string) {
-	container := &k.set.Spec.Template.Spec.Containers[0]
-	for _, setting := range settings {
-		name, value, sets := strings.Cut(setting, "=")
-		matches := func(v variable) bool { return v.Name == strings.TrimSuffix(name, "-") }
-		container.Env = slices.DeleteFunc(container.Env, matches)
-		k.added = slices.DeleteFunc(k.added, matches)
-
-		if sets {
-			container.Env = append(container.Env, variable{Name: name, Value: value})
-			k.added = append(k.added, variable{Name: name, Value: value})
-		}
-	}
-
-	k.revision++
-	k.rollOut()
 }
 
 // setSecret stores a value in the secret seqd-archive. Running pods see it in their file, but not in a variable.
@@ -286,10 +260,6 @@ func (k *kubernetes) deletePod(ordinal int) {
 // rollOut replaces the outdated pods from the highest ordinal down. It never checks the pods that it has yet to reach.
 func (k *kubernetes) rollOut() {
 	if k.onDelete || k.scaledDown {
-		return
-	}
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(k.running)), k.ready) {
-		k.replace(2) // A rollout begins although no pod is ready, and then waits for this one.
 		return
 	}
 

@@ -39,7 +39,10 @@ func TestDebianPackage(t *testing.T) {
 		"cluster": clusterLifecycle,
 		"archive": archiveLifecycle,
 		"afresh":  startAfresh,
-		"upgrade": upgradeService,
+		"upgrade": func(s *site) { upgradeService(s, "0.8.0") },
+
+		"upgrade from 1.1.0":         func(s *site) { upgradeService(s, "1.1.0") },
+		"upgrade of a blank cluster": upgradeBlank,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -173,27 +176,36 @@ func clusterLifecycle(s *site) {
 	s.serviceOwnsItsFiles()
 }
 
+// waitingHealth is the output of seqd health for a service without data.
+const waitingHealth = "unavailable: the data directory /var/lib/seqd is empty…\n"
+
 // skipRestore follows "Restoring a backup" without its second block, which restores. No cluster may start.
 func (s *site) skipRestore() {
 	steps := section(s.t, "docs/backup-and-recovery.md", "Restoring a backup")
 	s.play(slices.Delete(steps, 1, 2))
 
 	for _, h := range s.nodes {
-		s.expect(h, "sudo seqd health", "unavailable: the data directory is empty, and --existing-cluster forbids …\n")
+		s.expect(h, "sudo seqd health", waitingHealth)
 	}
 }
 
-// startAfresh loses all data, and then creates a new cluster on purpose.
+// startAfresh loses all data twice. It restores a backup beside the waiting service, and then creates a new cluster.
 func startAfresh(s *site) {
 	s.provide(1)
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
+	s.follow("docs/backup.md", "Taking a backup")
 
-	steps := section(s.t, "docs/install.md", "Preventing an empty cluster")
-	s.play(steps[:1]) // The setting is there already.
 	s.skipRestore()
+	s.play(section(s.t, "docs/backup-and-recovery.md", "Restoring a backup")[1:2])
+	s.endHold()
 
-	s.play(steps[1:])
+	s.enter(db1, "sudo systemctl stop seqd")
+	s.output(db1, "sudo rm -r /var/lib/seqd")
+	s.enter(db1, "sudo systemctl start seqd")
+	s.expect(db1, "sudo seqd health", waitingHealth)
+	s.output(db1, "sudo seqd init")
+	s.serviceOwnsItsFiles()
 	s.expect(db1, "sudo seqd health", "healthy: …\n")
 	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`)
 }

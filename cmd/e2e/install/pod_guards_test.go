@@ -15,16 +15,12 @@ import (
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
-// TestPodsWaitAfterLoss finishes the installation, and loses all volumes. The pods must create no cluster until the
-// operator installs seqd again.
+// TestPodsWaitAfterLoss loses volumes. With the manifest as it is shipped, the pods must never create a cluster.
 func TestPodsWaitAfterLoss(t *testing.T) {
 	k := newKubernetes(t)
-	protect := k.code("Installing", 4)
-	again := k.code("Installing again", 0)
-
-	k.follow(protect)
-	k.follow(protect)
-	k.refuse(again)
+	create := k.code("Installing", 4)
+	k.refuse(create)
+	k.follow(k.code("Getting a backup file", 0))
 	k.nextvalAfter(0)
 
 	t.Log("Lose one volume")
@@ -32,6 +28,16 @@ func TestPodsWaitAfterLoss(t *testing.T) {
 	must.OK(t, os.RemoveAll(k.volume("data-seqd-2")))
 	k.deletePod(2)
 	k.nextvalAfter(1)
+
+	t.Log("Move all volumes")
+	k.stopAll()
+	for i := range 3 {
+		const move = `cp -a "$0" "$0.new"; rm -r "$0"; mv "$0.new" "$0"`
+		must.OK(t, exec.Command("sh", "-ec", move, k.volume(fmt.Sprint("data-seqd-", i))).Run())
+	}
+
+	k.follow(k.code(stepOne, 0) + k.code("Moving the volumes", 0))
+	k.nextvalAfter(2)
 
 	t.Log("Lose all volumes")
 	k.stopAll()
@@ -44,7 +50,7 @@ func TestPodsWaitAfterLoss(t *testing.T) {
 	for name := range k.running {
 		sqltest.Eventually(t, name+" waits", func() bool {
 			out, _ := k.enter("kubectl exec " + name + " -- seqd health")
-			return strings.Contains(out, "--existing-cluster")
+			return strings.Contains(out, "/var/lib/seqd/data is empty")
 		})
 
 		if k.ready(name) || !k.passes(name, container.StartupProbe) || !k.passes(name, container.LivenessProbe) {
@@ -52,19 +58,24 @@ func TestPodsWaitAfterLoss(t *testing.T) {
 		}
 	}
 
-	t.Log("Install again")
-	k.follow(again)
-	k.awaitReady()
-	k.follow(k.code("Installing", 3))
-	k.refuse(again)
-	k.follow(protect)
-	k.nextvalAfter(0)
-	k.follow(`kubectl exec seqd-0 -- sh -c '[ "$SEQD_EXISTING_CLUSTER" = true ]'`)
+	k.expectHold(k.code("Restoring a backup", 0))
+}
+
+// TestNoFileCreatesACluster checks that no example for containers runs seqd init, or uses the image that does.
+func TestNoFileCreatesACluster(t *testing.T) {
+	creates := regexp.MustCompile(`(?m)^[^#\n]*(\binit\b|seqd-test|test-entrypoint).*`)
+	for _, file := range []string{
+		"compose/compose.yaml", "kubernetes/seqd.yaml", "kubernetes/backup.yaml", "kubernetes/maintenance.yaml",
+	} {
+		if line := creates.FindString(seqdserver.Sources(t, manual.Path(t, "examples/"+file))); line != "" {
+			t.Errorf("%s has the line %q", file, line)
+		}
+	}
 }
 
 // traceKubectl runs a script beside a seqd.yaml, with a kubectl that only prints its command line. It returns the
-// output, and the file's content afterward.
-func traceKubectl(t *testing.T, script, manifest string) (output, changed string) {
+// output.
+func traceKubectl(t *testing.T, script, manifest string) string {
 	t.Helper()
 
 	file := filepath.Join(t.TempDir(), "seqd.yaml")
@@ -73,10 +84,7 @@ func traceKubectl(t *testing.T, script, manifest string) (output, changed string
 	cmd := exec.Command("sh", "-c", `kubectl() { echo kubectl "$@" >&2; }; `+script)
 	cmd.Dir = filepath.Dir(file)
 	out, _ := cmd.CombinedOutput() // The output shows whether the script has stopped early.
-
-	content, err := os.ReadFile(file)
-	must.OK(t, err)
-	return string(out), string(content)
+	return string(out)
 }
 
 func shippedManifest(t *testing.T) string {
@@ -84,44 +92,7 @@ func shippedManifest(t *testing.T) string {
 	return seqdserver.Sources(t, manual.Path(t, "examples/kubernetes/seqd.yaml"))
 }
 
-// TestEnablingExistingCluster checks that the installation and the restore set the variable exactly once, however often
-// they run, and that they report a manifest that lacks its line.
-func TestEnablingExistingCluster(t *testing.T) {
-	const name = "SEQD_EXISTING_CLUSTER"
-	count := func(manifest string) (n int) {
-		objects, err := decodeObjects(strings.NewReader(manifest))
-		must.OK(t, err)
-
-		for _, v := range objects["StatefulSet"].Spec.Template.Spec.Containers[0].Env {
-			if v.Name == name {
-				n++
-			}
-		}
-
-		return n
-	}
-
-	shipped := shippedManifest(t)
-	if count(shipped) != 0 {
-		t.Fatal("the shipped manifest could not create a cluster")
-	}
-
-	for heading, block := range map[string]int{"Installing": 4, stepOne: 0} {
-		script := manual.Code(t, kubernetesPage, heading)[block]
-		for runs := 1; runs <= 2; runs++ {
-			if out, changed := traceKubectl(t, strings.Repeat(script, runs), shipped); count(changed) != 1 {
-				t.Errorf("%s: %d runs set the variable %d times\n%s", heading, runs, count(changed), out)
-			}
-		}
-
-		out, _ := traceKubectl(t, script, strings.ReplaceAll(shipped, name, "OTHER"))
-		if !strings.Contains(out, "add "+name) || strings.Contains(out, "kubectl apply") {
-			t.Errorf("%s: the missing line was not reported:\n%s", heading, out)
-		}
-	}
-}
-
-// TestStartNeedsListedPod checks that no data is moved unless the empty pods can find the restored one.
+// TestStartNeedsListedPod checks that no data is moved unless the empty pods can find the recovered one.
 func TestStartNeedsListedPod(t *testing.T) {
 	join := func(ordinals ...int) string {
 		var addrs []string
@@ -148,7 +119,7 @@ func TestStartNeedsListedPod(t *testing.T) {
 		{"seqd-3", join(0, 1, 2) + "  # Add seqd-3.seqd-nodes:5533.", false},
 	} {
 		manifest := strings.Replace(shippedManifest(t), join(0, 1, 2), c.line, 1)
-		out, _ := traceKubectl(t, swapPods(start, "seqd-0", c.pod), manifest)
+		out := traceKubectl(t, swapPods(start, "seqd-0", c.pod), manifest)
 		if strings.Contains(out, "kubectl") != c.starts {
 			t.Errorf("%s with %s: want the servers to start: %t\n%s", c.pod, c.line, c.starts, out)
 		}
@@ -162,7 +133,7 @@ func TestManualBackupHasOwnJob(t *testing.T) {
 
 	runs := map[string]int{} // By the job's name.
 	for run := range 2 {
-		out, _ := traceKubectl(t, fmt.Sprintf("date() { echo %d; }; %s", run, script), "")
+		out := traceKubectl(t, fmt.Sprintf("date() { echo %d; }; %s", run, script), "")
 		for _, match := range job.FindAllStringSubmatch(out, -1) {
 			if first, used := runs[match[1]]; used && first != run {
 				t.Errorf("both runs use the job %s", match[1])

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -53,10 +52,17 @@ func (k *kubernetes) stopOldCluster(prematureStart string) {
 	k.t.Helper()
 
 	k.follow(k.code(stepOne, 0))
-	k.follow(k.code(stepOne, 1))
 	before := k.directories("data.*")
 	if out, ok := k.enter(prematureStart); ok || len(k.running) > 0 || k.directories("data.*") != before {
 		k.t.Fatalf("the data was moved aside, or the servers have started:\n%s", out)
+	}
+}
+
+// expectHold runs a script that ends with seqd health, which must report a hold.
+func (k *kubernetes) expectHold(script string) {
+	k.t.Helper()
+	if out, _ := k.enter(script); !strings.Contains(out, "degraded: on hold") {
+		k.t.Fatalf("the cluster does not report a hold:\n%s", out)
 	}
 }
 
@@ -118,19 +124,18 @@ func TestPodRestores(t *testing.T) {
 	for _, heading := range []string{"Restoring a backup", "Recovering from loss of quorum", "Merging the nodes' data"} {
 		t.Log(heading)
 		k.stopOldCluster(start)
-		k.follow(k.code("Restoring a backup", 0)) // The operator abandons this first attempt.
-		for _, script := range manual.Code(t, kubernetesPage, heading) {
+		scripts := manual.Code(t, kubernetesPage, heading)
+		finish := start
+		if heading == "Restoring a backup" {
+			scripts, finish = nil, k.code("Emptying the volumes", 0)+scripts[0]
+		}
+
+		for _, script := range scripts {
 			k.follow(script)
 		}
 
-		if _, err := os.Stat(k.volume("data-seqd-0/data")); err != nil {
-			t.Errorf("without the other claims, the servers would start an empty cluster: %v", err)
-		}
-
 		old := k.directories("data") + k.directories("data.*")
-		if out, _ := k.enter(start); !strings.Contains(out, "degraded: on hold") {
-			t.Fatalf("the cluster does not report a hold:\n%s", out)
-		}
+		k.expectHold(finish)
 		if aside := k.directories("data.*"); aside != old {
 			t.Errorf("%d old data directories are kept aside, want %d", aside, old)
 		}
@@ -140,6 +145,8 @@ func TestPodRestores(t *testing.T) {
 		last = k.nextvalAfter(last)
 
 		k.refuse(start)
+		k.refuse(k.code("Emptying the volumes", 0))
+		k.refuse(k.code("Restoring a backup", 0))
 		k.follow(k.code("3. Advance and resume the sequences", 0))
 		last = k.nextvalAfter(last)
 	}
@@ -168,24 +175,16 @@ func TestPodArchive(t *testing.T) {
 	k.stopOldCluster(k.code(heading, 0)) // The archive cannot be read.
 	k.follow(strings.Replace(changePassword, "PASSWORD", "secret", 1))
 
-	k.follow("kubectl set env statefulset/seqd SEQD_ARCHIVE_COMPLETE=earlier") // This would hide the ID.
 	k.stopOldCluster(k.code("Starting the servers", 0))
-	k.follow(k.code(heading, 0))
+	k.follow(k.code(heading, 0) + k.code("Emptying the volumes", 0))
 	id := k.awaitRestoreHint(k.code(heading, 1))
-	k.refuse(strings.Replace(k.code(heading, 2), "=ID", "="+id[:len(id)-1], 1))
+	k.refuse(k.code("Installing", 4))
+	k.refuse(strings.Replace(k.code(heading, 2), " ID", " "+id[:len(id)-1], 1))
 
-	restore := strings.NewReplacer("=ID", "="+id, "COMPLETE-", `COMPLETE="$id"`).Replace(k.code(heading, 2))
+	restore := strings.Replace(k.code(heading, 2), " ID", " "+id+" --complete", 1)
 	k.follow(restore)
-	k.awaitReady()
 	k.refuse(restore)
-
-	k.follow(k.code(heading, 3))
 	k.nextvalAfter(10_000_000) // A restore skips the margin.
-
-	isLeftover := func(v string) bool { return strings.HasPrefix(v, "SEQD_ARCHIVE_") }
-	if env := k.running["seqd-0"].env; slices.ContainsFunc(env, isLeftover) {
-		t.Errorf("a setting of the restore is left: %v", env)
-	}
 }
 
 // awaitRestoreHint repeats a command until it shows the ID to restore. Kubernetes must neither restart the empty pods

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -53,12 +55,12 @@ const runFlags = "--pull never --network none --ulimit nofile=4096:4096 --ulimit
 
 func (p podman) removeAll() { p.expect(anything, "rm", "--all", "--force", "--time", "0") }
 
-// create starts a container.
+// create starts a container of the image for tests.
 func (p podman) create(flags ...string) {
 	p.t.Helper()
 	p.t.Cleanup(p.removeAll)
 	p.expect(anything,
-		slices.Concat(strings.Fields("run --detach --name seqd "+runFlags), flags, []string{"localhost/seqd"})...)
+		slices.Concat(strings.Fields("run --detach --name seqd "+runFlags), flags, []string{"localhost/seqd-test"})...)
 }
 
 // start starts a container, and waits until the image's health check succeeds.
@@ -111,8 +113,10 @@ func TestPodman(t *testing.T) {
 	t.Run("tags", func(t *testing.T) {
 		for _, tag := range []string{version(t), "latest"} {
 			podman{t, dir}.expect("", "image", "exists", "localhost/seqd:"+tag)
+			podman{t, dir}.expect("", "image", "exists", "localhost/seqd-test:"+tag)
 		}
 	})
+	t.Run("pasted command", func(t *testing.T) { testPastedCommand(podman{t, dir}) })
 	t.Run("variables", func(t *testing.T) { testVariables(podman{t, dir}) })
 	t.Run("no password", func(t *testing.T) {
 		p := podman{t, dir}
@@ -169,6 +173,24 @@ func loadAndRun(p podman) {
 
 	p.awaitHealthy()
 	p.expect("1", "exec", "seqd", "psql", "postgresql://postgres:secret@127.0.0.1:5432", "-Atc", "select 1")
+	p.stop()
+}
+
+// testPastedCommand creates a cluster with the command that a waiting container shows.
+func testPastedCommand(p podman) {
+	p.t.Cleanup(p.removeAll)
+	p.expect(anything, strings.Fields("run --detach --name seqd "+runFlags+
+		" --hostname localhost -e POSTGRES_PASSWORD=secret -v pasted:/var/lib/postgresql localhost/seqd")...)
+
+	var command []string
+	sqltest.Eventually(p.t, "the log shows a command", func() bool {
+		log, _ := p.try("logs", "seqd")
+		command = regexp.MustCompile(`podman (exec [^"\n]*)`).FindStringSubmatch(log)
+		return command != nil
+	})
+
+	p.expect(anything, strings.Fields(command[1])...)
+	p.awaitHealthy()
 	p.stop()
 }
 

@@ -2,6 +2,7 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,6 +20,9 @@ import (
 
 // conffileReleases maps releases whose .deb has the settings as a conffile to their commits.
 var conffileReleases = map[string]string{"0.8.0": "26f1017f", "0.9.0": "aa11c7aa"}
+
+// lastCreatingRelease is the commit of 1.1.0, the last release whose service created its own cluster.
+const lastCreatingRelease = "05f2f0c15"
 
 // earlierDeb returns the path of the .deb of one of conffileReleases. Building it takes minutes, so unless freshEnv is
 // set, the result is a stand-in that has only the conffile. As in the real packages, its comments differ by release.
@@ -45,12 +49,12 @@ func earlierDeb(t *testing.T, release string) string {
 	return file
 }
 
-// releasedDeb builds the .deb of one of conffileReleases from the Git history, and returns its path. The variable
-// SEQD_RELEASE_<COMMIT> can name the release's binary.
+// releasedDeb builds the .deb of 1.1.0 or one of conffileReleases from the Git history, and returns its path. The
+// variable SEQD_RELEASE_<COMMIT> can name the release's binary.
 func releasedDeb(t *testing.T, release string) string {
 	t.Helper()
 
-	commit := conffileReleases[release]
+	commit := cmp.Or(conffileReleases[release], lastCreatingRelease)
 	sources, err := testenv.Tool("git", "-C", repository(t), "archive", commit).Output()
 	if err != nil {
 		testskip.Missing(t, testskip.History, fmt.Errorf("%w: commit %s: %w", seqdserver.ErrNoHistory, commit, err))

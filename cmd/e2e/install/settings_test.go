@@ -106,7 +106,10 @@ func (s *system) keeps(args string) string {
 func (s *system) creates(args string) {
 	s.t.Helper()
 
-	s.sh("umask 077; " + dpkg + " " + args)
+	if out := s.sh("umask 077; " + dpkg + " " + args); !strings.Contains(out, "sudo seqd init") {
+		s.t.Errorf("a first installation does not say how to create the cluster:\n%s", out)
+	}
+
 	s.sh("cmp " + settingsTemplate + " " + settings + "; grep -x 'data-dir: /var/lib/seqd' " + settings)
 	const want = "/etc/seqd 755 root\n" + settings + " 644 root\n"
 	if got := s.sh("stat -c '%n %a %U' /etc/seqd /etc/seqd/*"); got != want {
@@ -123,7 +126,10 @@ func (s *system) purge() {
 func firstInstallation(s *system) {
 	s.creates("--install /new.deb")
 	s.sh(editSettings + "; mkdir /etc/seqd/tls; echo key >/etc/seqd/tls/server.key")
-	s.keeps("--install /new.deb")
+	if out := s.keeps("--install /new.deb"); strings.Contains(out, "seqd init") {
+		s.t.Errorf("an upgrade mentions seqd init:\n%s", out)
+	}
+
 	s.keeps("--remove seqd")
 	s.keeps("--install /new.deb")
 
@@ -155,7 +161,11 @@ func failedFirstInstallation(s *system) {
 
 func existingSettings(s *system) {
 	s.sh("mkdir /etc/seqd; " + editSettings + "; chmod 640 " + settings)
-	s.keeps("--install /new.deb")
+	s.sh("mkdir /var/lib/seqd; touch /var/lib/seqd/identity.json")
+	if out := s.keeps("--install /new.deb"); strings.Contains(out, "seqd init") {
+		s.t.Errorf("an installation beside existing data mentions seqd init:\n%s", out)
+	}
+
 	s.purge()
 }
 
@@ -218,9 +228,8 @@ func upgradeSettings(s *system, release, edit string) {
 	s.purge()
 }
 
-// upgradeService takes a service that has a bundle from 0.8.0 to this release with apt. The client needs the bundle's
-// settings to connect, and must never receive a duplicate.
-func upgradeService(s *site) {
+// installRelease installs an earlier release on db1 with apt.
+func (s *site) installRelease(release string) *host {
 	t := s.t
 	testskip.OnRequest(t, os.Getenv(freshEnv) != "", "make packages-check")
 
@@ -230,13 +239,31 @@ func upgradeService(s *site) {
 		testskip.Missing(t, testskip.Root, fmt.Errorf("%s does not run systemd", db1.name))
 	}
 
-	content, err := os.ReadFile(releasedDeb(t, "0.8.0"))
+	content, err := os.ReadFile(releasedDeb(t, release))
 	must.OK(t, err)
-	s.put(db1, "0.8.0.deb", content)
+	s.put(db1, "earlier.deb", content)
 
 	db1.run(t, "sh", "-ec", defaultAnswers)
+	s.enter(db1, "sudo apt install ./earlier.deb")
+	return db1
+}
+
+// upgradeBlank upgrades a service whose cluster has never been used, which must then wait.
+func upgradeBlank(s *site) {
+	db1 := s.installRelease("1.1.0")
+	s.expect(db1, "sudo seqd health", "healthy: …\n")
+
+	s.enter(db1, "sudo apt install ./dist/"+filepath.Base(s.deb))
+	s.expect(db1, "sudo seqd health", waitingHealth)
+	s.output(db1, "sudo seqd init")
+	s.expect(db1, "sudo seqd health", "healthy: …\n")
+}
+
+// upgradeService takes a service that has a bundle from an earlier release to this one. The client needs the bundle's
+// settings to connect, and must never receive a duplicate.
+func upgradeService(s *site, release string) {
+	db1 := s.installRelease(release)
 	for _, line := range []string{
-		"sudo apt install ./0.8.0.deb",
 		"seqd cert --bundle 192.0.2.1",
 		"sudo seqd cert --install seqd-tls/192.0.2.1.tar",
 		"sudo systemctl restart seqd",
