@@ -18,6 +18,10 @@ import (
 // restoreArchive implements "seqd restore --from-archive". The new cluster takes over the archive, which fences the old
 // one.
 func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error {
+	if storage.HoldsCluster(c.DataDir) { // This comes first, because a server that has data shares no --archive.
+		return fmt.Errorf("data directory %s already holds a cluster, so nothing was changed. To replace that cluster, %s",
+			storage.Absolute(c.DataDir), hold.Restore)
+	}
 	if c.Archive == "" {
 		return &config.UsageError{Err: errors.New("--from-archive: requires --archive, or a waiting server that has it")}
 	}
