@@ -19,7 +19,7 @@ func TestArchiveFollowsProxy(t *testing.T) {
 	first, second := s.pg, pgserver.ForTest(t, pgserver.Options{Fsync: true})
 	proxy := haproxy.ForTest(t, first.Port)
 	s.url = strings.Replace(s.url, first.Addr(), fmt.Sprint("127.0.0.1:", proxy.Port), 1)
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 
 	must.OK(t, second.Follow(first))
@@ -41,7 +41,7 @@ func TestArchiveFollowsProxy(t *testing.T) {
 // TestArchiveWrongPasswordStopsRollingRestart also checks that seqd health gives the reason only once.
 func TestArchiveWrongPasswordStopsRollingRestart(t *testing.T) {
 	s := newArchiveSite(t, 3)
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 
 	n := s.nodes[2]
@@ -73,7 +73,7 @@ func TestArchiveWithoutSuperuser(t *testing.T) {
 			}
 
 			s.url = "postgres://seqd@" + pg.Addr() + "/seqd"
-			s.restartAll("--archive", s.url, s.initFlag())
+			s.create("--archive", s.url, s.initFlag())
 			s.allocate()
 			s.restore("--archive", s.url)
 

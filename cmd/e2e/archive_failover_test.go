@@ -21,7 +21,7 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 
 	n, standby := s.nodes[0], pgserver.ForTest(t, pgserver.Options{Fsync: true})
 	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "," + standby.Addr() + "/seqd"
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 	must.OK(t, standby.Follow(s.pg))
 	must.OK(t, standby.Shutdown())
@@ -39,9 +39,9 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	s.expect(`^0 seqd: warning: .*failed over.*--hold`,
 		s.seqd("backup", "--archive", s.url, filepath.Join(t.TempDir(), "backup")))
 	s.restartAll("--archive", s.url)
-	s.awaitWaiting(n, `on hold, because PostgreSQL has failed over.*--archive-complete`)
-	s.restartAll("--archive", s.url, "--archive-restore", s.awaitWaiting(n, archiveRestoreHint))
-	s.await(`on hold.*timeline 1 to 2`, n.Tail)
+	s.awaitWaiting(n, `on hold, because PostgreSQL has failed over.*add --complete`)
+	s.expect(`^0 .*starts on hold.*timeline 1 to 2`,
+		s.seqd("restore", "--data-dir", n.dir, "--from-archive", s.awaitWaiting(n, archiveRestoreHint)))
 	s.awaitCommand(`^1 degraded.*hold`, "health")
 
 	for _, call := range []string{"nextval('plain')", "nextval('invoices', 'acme', 'doc-3')"} {
@@ -57,7 +57,7 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 func TestArchiveWarnsOfPublication(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	s.postgres("CREATE PUBLICATION everything FOR ALL TABLES")
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 	s.await(`WARN.*a publication includes.*everything`, s.nodes[0].Tail)
 	s.awaitAttached()

@@ -40,7 +40,7 @@ type archiveSite struct {
 type archiveNode struct {
 	*proc.Process
 	dir, sql, peer, admin string
-	binary                string // Empty means the build under test.
+	binary                string // The path of a release of 1.x. Empty means the build under test.
 }
 
 func newArchiveSite(t *testing.T, nodes int) *archiveSite {
@@ -119,19 +119,37 @@ func (s *archiveSite) public(output string) string {
 	return output
 }
 
-// start starts a node without waiting for it.
-func (s *archiveSite) start(n *archiveNode, flags ...string) {
+// flagsOf returns all flags of a node.
+func (s *archiveSite) flagsOf(n *archiveNode, flags []string) []string {
 	args := append([]string{
 		"--data-dir", n.dir, "--listen", n.sql, "--cluster-listen", n.peer, "--admin-listen", n.admin,
 	}, flags...)
-	if len(s.nodes) > 1 {
-		args = append(args, "--bootstrap-expect", fmt.Sprint(len(s.nodes)))
-		for _, other := range s.nodes {
-			args = append(args, "--join", other.peer)
-		}
+	if len(s.nodes) == 1 {
+		return args
 	}
 
-	cmd := seqdserver.Cmd(s.t.Context(), args...)
+	for _, other := range s.nodes {
+		args = append(args, "--join", other.peer)
+	}
+	if n.binary != "" {
+		args = append(args, "--bootstrap-expect", fmt.Sprint(len(s.nodes)))
+	}
+
+	return args
+}
+
+// create creates a cluster, and starts its nodes without waiting for them.
+func (s *archiveSite) create(flags ...string) {
+	s.t.Helper()
+	if n := s.nodes[0]; n.binary == "" { // The servers of 1.x create their cluster themselves.
+		s.expect(`^0 .*created cluster`, s.run(nil, append([]string{"init"}, s.flagsOf(n, flags)...)...))
+	}
+	s.restartAll(flags...)
+}
+
+// start starts a node without waiting for it.
+func (s *archiveSite) start(n *archiveNode, flags ...string) {
+	cmd := seqdserver.Cmd(s.t.Context(), s.flagsOf(n, flags)...)
 	cmd.Path = cmp.Or(n.binary, cmd.Path)
 	p, err := proc.Start(cmd, syscall.SIGKILL, func(line string) { s.public(line) })
 	must.OK(s.t, err)
@@ -191,12 +209,17 @@ func (s *archiveSite) loseDisks() {
 	}
 }
 
-// seqd runs a command, and returns its exit status and its output, as in "0 healthy".
+// seqd runs a command that has the archive's URL in its environment, as in a container.
 func (s *archiveSite) seqd(args ...string) string {
+	return s.run([]string{"SEQD_ARCHIVE=" + s.url}, args...)
+}
+
+// run runs a command with additional variables, and returns its exit status and its output, as in "0 healthy".
+func (s *archiveSite) run(env []string, args ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 	cmd := seqdserver.Cmd(ctx, args...)
-	cmd.Env = append(cmd.Env, "SEQD_ARCHIVE="+s.url) // As in a container.
+	cmd.Env = append(cmd.Env, env...)
 	out, _ := cmd.CombinedOutput()
 	return s.public(fmt.Sprintf("%d %s", cmd.ProcessState.ExitCode(), out))
 }
@@ -269,10 +292,11 @@ func (s *archiveSite) awaitWaiting(n *archiveNode, reason string) string {
 	return s.await(reason, n.Tail)
 }
 
-const archiveRestoreHint = `--archive-restore (\w{26})`
+// archiveRestoreHint matches the ID of the lost cluster. The second flag is that of release 1.x.
+const archiveRestoreHint = `--(?:from-archive|archive-restore) (\w{26})`
 
-// restore loses all disks, and follows the three steps of the manual. It returns the flags of the new nodes.
-func (s *archiveSite) restore(flags ...string) []string {
+// restore loses all disks, starts the nodes, and restores the archive beside the first of them.
+func (s *archiveSite) restore(flags ...string) {
 	s.t.Helper()
 	s.loseDisks()
 	s.restartAll(flags...)
@@ -281,12 +305,14 @@ func (s *archiveSite) restore(flags ...string) []string {
 		id = s.awaitWaiting(n, archiveRestoreHint)
 	}
 
-	flags = append(flags, "--archive-restore", id)
-	s.restartAll(flags...)
+	if n := s.nodes[0]; n.binary == "" {
+		s.expect(`^0 .*restored cluster `+id, s.seqd("restore", "--data-dir", n.dir, "--from-archive", id))
+	} else {
+		s.restartAll(append(flags, "--archive-restore", id)...)
+	}
+
 	s.allocate()
 	s.awaitAttached()
-
-	return flags
 }
 
 const archiveSchema = `CREATE EXTENSION seqd_keys; CREATE SEQUENCE plain; CREATE SEQUENCE invoices;

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // forArchiveSites runs a test on a standalone server and on three nodes.
@@ -21,7 +22,7 @@ func forArchiveSites(t *testing.T, test func(*archiveSite)) {
 // detaches it.
 func TestArchiveAttachAndMove(t *testing.T) {
 	forArchiveSites(t, func(s *archiveSite) {
-		s.restartAll(s.initFlag())
+		s.create(s.initFlag())
 		s.allocate()
 		s.awaitCommand(`^0 healthy`, "health")
 		s.expect(`^1 .*archive`, s.seqd("cluster", "detach", "--node", s.nodes[0].peer))
@@ -47,13 +48,13 @@ func TestArchiveRevertedDisks(t *testing.T) {
 		password := filepath.Join(s.t.TempDir(), "password")
 		must.OK(s.t, os.WriteFile(password, []byte("initial"), 0o600))
 		flags := []string{"--archive", s.url, "--archive-margin=1000", "--password-file", password, s.initFlag()}
-		s.restartAll(flags...)
+		s.create(flags...)
 		s.allocate()
 		s.awaitAttached()
 		s.kill(s.nodes...)
 
 		for _, n := range s.nodes {
-			must.OK(s.t, os.CopyFS(n.dir+".copy", os.DirFS(n.dir)))
+			must.OK(s.t, seqdserver.SnapshotDisk(n.dir, n.dir+".copy"))
 		}
 
 		s.restartAll(flags...)
@@ -76,12 +77,6 @@ func TestArchiveRevertedDisks(t *testing.T) {
 		s.start(s.nodes[0], flags...)
 		s.restore(flags...)
 		s.awaitCommand("margin 1000,", "cluster", "status")
-
-		for _, n := range s.nodes {
-			if strings.Contains(n.Tail(), "new cluster") {
-				s.t.Error("a restored node reports a new cluster")
-			}
-		}
 	})
 }
 
@@ -89,7 +84,7 @@ func TestArchiveRevertedDisks(t *testing.T) {
 func TestArchiveOutage(t *testing.T) {
 	forArchiveSites(t, func(s *archiveSite) {
 		n := s.nodes[0]
-		s.restartAll("--archive="+s.url, s.initFlag())
+		s.create("--archive="+s.url, s.initFlag())
 		s.allocate()
 		s.awaitAttached()
 		must.OK(s.t, s.pg.Crash())
@@ -131,7 +126,9 @@ func TestArchivePasswordChange(t *testing.T) {
 	use(archivePassword + "-wrong")
 	s.restartAll("--archive", strings.Replace(s.url, ":"+archivePassword, "", 1)+"&passfile="+file, s.initFlag())
 	s.awaitWaiting(s.nodes[0], "password authentication failed")
+	s.expect(`^1 .*password authentication failed`, s.run(nil, "init", "--data-dir", s.nodes[0].dir))
 	use(archivePassword)
+	s.expect(`^0 .*created cluster`, s.run(nil, "init", "--data-dir", s.nodes[0].dir))
 	s.allocate()
 	s.postgres("ALTER ROLE seqd PASSWORD '" + archivePassword + "-new'")
 	use(archivePassword + "-new")
@@ -151,7 +148,7 @@ func TestArchiveCopies(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	n, drill, plain := s.nodes[0], filepath.Join(t.TempDir(), "drill"), filepath.Join(t.TempDir(), "plain")
 	s.expect(`^1 .*archive`, s.seqd("backup", "--archive", s.url, drill))
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 	s.postgres("CREATE ROLE reader LOGIN PASSWORD '" + archivePassword + "' IN ROLE pg_read_all_data")
 	s.expect(`^0 .*3 sequences.*from the archive`,
@@ -193,10 +190,7 @@ func TestArchiveCopies(t *testing.T) {
 		t.Error("a copy has changed the archive")
 	}
 
-	s.loseDisks()
-	s.restartAll("--archive", s.url)
-	s.restartAll("--archive", s.url, "--archive-restore", s.awaitWaiting(n, archiveRestoreHint))
-	s.allocate()
+	s.restore("--archive", s.url)
 
 	// Replace the old cluster with a copy, as the warning describes.
 	s.kill(n)
@@ -211,7 +205,7 @@ func TestArchiveCopies(t *testing.T) {
 func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	n, file := s.nodes[0], filepath.Join(t.TempDir(), "backup")
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 	s.loseDisks()
 	s.expect(`^0 `, s.seqd("backup", "--archive", s.url, file))

@@ -272,7 +272,7 @@ func TestDeleteOldRequestsInterrupted(t *testing.T) {
 func TestDeleteOldRequestsWithArchive(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	addr := s.nodes[0].sql
-	s.restartAll("--archive", s.url, s.initFlag())
+	s.create("--archive", s.url, s.initFlag())
 	s.allocate()
 	s.awaitAttached()
 
