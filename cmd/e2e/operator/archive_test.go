@@ -30,21 +30,16 @@ var margins = []string{"", "3000", "0", "100"}
 // archive is the state of a world that has an archive.
 type archive struct {
 	url, margin string
-	restore     string   // The last ID for --archive-restore. It stays among the flags, as it would in a manifest.
-	complete    string   // The last ID for --archive-complete, which stays too.
-	lossless    bool     // The next restore needs that flag.
+	restore     []string // The last command that has restored the archive.
+	lossless    bool     // The next restore needs --complete.
 	down        bool     // PostgreSQL is not running.
 	databases   []string // The last one has the current archive.
 	counters    []counter
 }
 
 func (a *archive) flags() []string {
-	return flagsIf(a.url != "", slices.Concat(
-		[]string{"--archive", a.url},
-		flagsIf(a.margin != "", "--archive-margin", a.margin),
-		flagsIf(a.restore != "", "--archive-restore", a.restore),
-		flagsIf(a.complete != "", "--archive-complete", a.complete),
-	)...)
+	return flagsIf(a.url != "",
+		append([]string{"--archive", a.url}, flagsIf(a.margin != "", "--archive-margin", a.margin)...)...)
 }
 
 // startWithArchive starts the nodes. Consecutive seeds cover all combinations of margin, size and time of attaching.
@@ -60,7 +55,7 @@ func (w *world) startWithArchive() {
 		w.createArchive()
 	}
 
-	w.start(w.nodes...)
+	w.createCluster()
 	w.administer(nil, counterSchema)
 	if attachLater {
 		w.underLoad(w.nodes, w.attach)
@@ -178,39 +173,21 @@ func (w *world) shell(format string, args ...any) {
 }
 
 // deploy runs the application's migration, which creates the objects that are missing.
-func (w *world) deploy() error {
-	_, err := w.command(subject{}, "psql", "-Xq1", w.runningNode().dsn(homeDatabase)+" connect_timeout=2",
+func (w *world) deploy() error { return w.deployTo(w.runningNode()) }
+
+func (w *world) deployTo(n *node) error {
+	_, err := w.command(subject{}, "psql", "-Xq1", n.dsn(homeDatabase)+" connect_timeout=2",
 		"-v", "ON_ERROR_STOP=1", "-f", "deploy.sql")
 	return err
 }
 
 // comeBack starts the nodes that are down with their usual flags, as a supervisor does, and then ends any outage.
 func (w *world) comeBack() {
-	for _, n := range w.nodes {
-		if n.process == nil {
-			w.launch(n, w.clusterFlags(n)...)
-		}
-	}
-
+	w.boot(w.nodes...)
 	if w.archive.down {
 		w.wait(5 * time.Second)
 		w.startPostgres()
 	}
-}
-
-var restoreFlag = regexp.MustCompile(`--archive-restore (\w{26})`)
-
-// loggedID returns the new ID for --archive-restore from the log of any of the nodes, or "".
-func (w *world) loggedID(nodes ...*node) string {
-	for _, n := range nodes {
-		for _, m := range restoreFlag.FindAllStringSubmatch(n.process.Tail(), -1) {
-			if m[1] != w.archive.restore {
-				return m[1]
-			}
-		}
-	}
-
-	return ""
 }
 
 // isFenced reports whether any of the nodes has logged that its cluster is fenced.
@@ -240,56 +217,78 @@ func (w *world) restoreIfFenced() (fenced bool) {
 	return fenced
 }
 
-// restoreArchive is the whole restore procedure: empty the directories, and pass the ID that the nodes log.
+// archiveIsUsed is part of the reason why an archive permits no new cluster.
+const archiveIsUsed = "belongs to cluster"
+
+// restoreCommand matches the command that a message shows. Its group has the arguments.
+var restoreCommand = regexp.MustCompile(`run on one node: .*seqd'? (restore .*--from-archive \w{26})`)
+
+// shownRestore returns the command at the end of a message.
+func (w *world) shownRestore(message string) []string {
+	match := restoreCommand.FindStringSubmatch(message)
+	if match == nil {
+		w.giveUp(subject{}, "this message shows no command that restores the archive:\n%s", message)
+	}
+
+	words := strings.Fields("seqd " + match[1])
+	for i, word := range words { // The script must work in another directory.
+		words[i] = strings.TrimPrefix(strings.Trim(word, "'"), w.dir+"/")
+	}
+
+	return words
+}
+
+// restoreArchive is the whole restore procedure: empty the directories, and run the command that a node shows. The
+// nodes are either waiting or stopped meanwhile.
 func (w *world) restoreArchive() {
 	w.loseDisks(w.nodes...)
 	w.comeBack()
-	var id string
-
-	w.await("a node logs --archive-restore ID", func() bool {
-		id = w.loggedID(w.nodes...)
-		return id != ""
-	})
+	n := pick(w, w.nodes)
+	message := w.awaitReason(n, restoreCommand.String())
 
 	if !w.short() && w.deploy() == nil {
 		w.giveUp(subject{}, "an empty node has accepted the migration")
 	}
 
 	// No step reverts PostgreSQL without letting the cluster repair the archive, so a restart has lost nothing.
-	restarted := slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return strings.Contains(n.process.Tail(), "has restarted since")
-	})
-	w.stop(w.nodes...)
-	w.archive.restore = id
-
-	if w.archive.lossless || restarted {
-		w.archive.complete = id
+	flags := flagsIf(w.archive.lossless || strings.Contains(message, "has restarted since"), "--complete")
+	stops, interrupted := w.oneIn(3), w.oneIn(4) && !w.short()
+	if stops || interrupted { // No server tells the command its settings.
+		flags = slices.Concat(flags, w.archive.flags(), []string{"--node-id", n.name})
+	}
+	if stops {
+		w.stop(w.nodes...)
 	}
 
-	w.startPostgres()
-	interrupted := w.oneIn(4) && !w.short()
+	w.archive.restore = append(w.shownRestore(message), flags...)
 	if interrupted {
-		w.comeBack()
-		w.wait(5 * time.Second)
-		w.kill(w.nodes...)
+		w.interruptRestore(flags)
+	} else {
+		w.mustCommand(subject{}, w.archive.restore...)
 	}
 
-	w.comeBack()
-	for _, n := range w.nodes {
-		switch {
-		case w.awaitReady(n, timeout):
-		case interrupted && w.loggedID(n) != "": // The restore had used up the ID, but had not written a directory.
-			w.t.Log("an interrupted restore needs a new ID")
-			w.restoreArchive()
-			return
-		default:
-			w.giveUp(subject{}, "%s did not start", n.name)
-		}
-	}
-
+	w.start(w.nodes...)
 	w.tally.restores++
 	w.archive.lossless = false
 	w.await("the migration succeeds", func() bool { return w.deploy() == nil })
+}
+
+// interruptRestore kills the restore and the nodes at a random time, and then finishes the restore.
+func (w *world) interruptRestore(flags []string) {
+	cmd := w.prepare(w.t.Context(), w.archive.restore...)
+	w.script.add(subject{}, "%s & restore=$!", shellWords(w.archive.restore...))
+	must.OK(w.t, cmd.Start())
+	w.wait(4 * time.Second)
+	w.script.add(subject{}, "kill -9 $restore; wait $restore")
+	_, _ = cmd.Process.Kill(), cmd.Wait() // The command may have finished.
+	w.kill(w.nodes...)
+
+	out, err := w.command(subject{}, w.archive.restore...)
+	if err != nil && !strings.Contains(out, hasCluster) {
+		w.t.Log("an interrupted restore needs a new ID") // It had used up the ID, but had not written the directory.
+		w.archive.restore = append(w.shownRestore(out), flags...)
+		w.mustCommand(subject{}, w.archive.restore...)
+	}
 }
 
 // verify checks that every sequence serves new IDs, and that none is suspended.

@@ -28,7 +28,7 @@ var rules = []rule{
 	{"drop the table", `If you have restored or recovered this cluster .* drop the table`,
 		(*disaster).hasFounded, (*disaster).dropTable},
 	{"attach again", `To attach again, drop the table`, nil, (*disaster).dropTable},
-	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
+	{"restore the archive", restoreCommand.String(), nil, (*disaster).restoreFromArchive},
 	{"replace outdated data", `(is fenced|lost commits|cluster lacks|created by)` + linkToTable,
 		nil, (*disaster).followTable},
 	{"start nodes", `is down|nodes that are down|nothing listens`,
@@ -36,8 +36,11 @@ var rules = []rule{
 	{"replace lost nodes", `lost their data` + linkToTable, (*disaster).mostAreLost, (*disaster).followTable},
 	{"start after a total loss", `nothing listens`, (*disaster).allAreLost, (*disaster).followTable},
 	// This message's last remedy is a new cluster, which the operator never wants.
-	{"replace lost data", `forbids a new cluster.*If it is lost` + linkToTable,
+	{"replace lost data", `is empty.*If it is lost` + linkToTable,
 		(*disaster).allAreLost, (*disaster).followTable},
+	{"replace a copy", isCopy + `.*\nIf the other nodes of its cluster are serving, move this directory aside`,
+		(*disaster).othersServe, (*disaster).replaceCopies},
+	{"replace most copies", isCopy + `.*\n.*\nOtherwise` + linkToTable, (*disaster).lacksQuorum, (*disaster).followTable},
 	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
 }
 
@@ -70,7 +73,7 @@ func (d *disaster) obey() {
 	d.giveUp(subject{}, "after the actions %q, the cluster is not healthy:\n%s", d.actions, d.reports)
 }
 
-// askNodes runs seqd health for every node. No node may exit by itself.
+// askNodes returns the reports of all nodes. Only a node whose directory is a copy may exit by itself.
 func (d *disaster) askNodes() (reports string, healthy bool) {
 	want := fmt.Sprintf("healthy: all %d nodes are up", len(d.nodes))
 	if d.standalone() {
@@ -79,18 +82,12 @@ func (d *disaster) askNodes() (reports string, healthy bool) {
 
 	healthy = true
 	for _, n := range d.nodes {
-		out, _ := d.inspect("seqd", "health", "--node", n.peer) // The text has the result.
+		out := d.report(n)
 		reports += out
 		healthy = healthy && strings.HasPrefix(out, want)
 
-		if n.process == nil {
-			continue
-		}
-
-		select {
-		case <-n.process.Done():
+		if n.hasExited() && !strings.Contains(n.process.Tail(), isCopy) {
 			d.giveUp(subject{}, "%s has exited after the actions %q", n.name, d.actions)
-		default:
 		}
 	}
 
@@ -117,6 +114,23 @@ func (d *disaster) mostAreLost() bool { return len(d.missing) > len(d.nodes)/2 }
 
 func (d *disaster) allAreLost() bool { return len(d.remaining()) == 0 }
 
+// copies returns the nodes that have exited because their directories are copies.
+func (d *disaster) copies() []*node {
+	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return !n.hasExited() })
+}
+
+var servingReport = regexp.MustCompile(`(?m)^degraded`)
+
+func (d *disaster) othersServe() bool { return servingReport.MatchString(d.reports) }
+
+func (d *disaster) lacksQuorum() bool { return len(d.missing)+len(d.copies()) > len(d.nodes)/2 }
+
+func (d *disaster) replaceCopies([]string) {
+	copies := d.copies()
+	d.loseDisks(copies...)
+	d.boot(copies...)
+}
+
 // remaining returns the nodes that have data.
 func (d *disaster) remaining() []*node {
 	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return slices.Contains(d.missing, n) })
@@ -131,11 +145,7 @@ func (d *disaster) startable() []*node {
 	return slices.DeleteFunc(nodes, func(n *node) bool { return n.process != nil })
 }
 
-func (d *disaster) startNodes([]string) {
-	for _, n := range d.startable() {
-		d.launch(n, d.clusterFlags(n)...)
-	}
-}
+func (d *disaster) startNodes([]string) { d.boot(d.startable()...) }
 
 // stopEverything is step 1 of the procedure. The old history ends here, and with it any exception.
 func (d *disaster) stopEverything() {
@@ -156,13 +166,11 @@ func (d *disaster) emptyAll() {
 	d.startAllBut(nil)
 }
 
-func (d *disaster) restoreFromArchive(match []string) {
-	d.archive.restore = match[1]
+func (d *disaster) restoreFromArchive([]string) {
 	d.emptyAll()
-
-	for _, n := range d.nodes { // Until then, a node that has not joined yet shows the ID of the new cluster.
-		d.awaitReady(n, timeout)
-	}
+	message := d.awaitReason(pick(d.world, d.nodes), restoreCommand.String())
+	d.mustCommand(subject{}, d.shownRestore(message)...)
+	d.start(d.nodes...) // Until then, a node that has not joined yet shows the ID of the new cluster.
 }
 
 func (d *disaster) hasFounded() bool { return d.founded }

@@ -33,6 +33,9 @@ func (s situation) conditions() map[string]bool {
 	}
 }
 
+// fromArchive is the command that the table gives for an archive.
+const fromArchive = "seqd restore --from-archive"
+
 var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| \[` + "`(.*?)`")
 
 // command returns the command in the first row of the manual's table that applies.
@@ -72,8 +75,8 @@ func (d *disaster) followTable([]string) {
 	words := strings.Fields(command)[1:]
 
 	switch {
-	case command == "--archive-restore":
-		d.emptyAll() // The empty nodes then report the ID for that flag.
+	case command == fromArchive:
+		d.emptyAll() // The empty nodes then show the whole command.
 	case slices.Contains(words, "restore"):
 		n := pick(d.world, d.nodes)
 		d.stopEverything()
@@ -91,7 +94,7 @@ func (d *disaster) followTable([]string) {
 // TestTableOfSources checks the order of the rows, including those that no disaster reaches.
 func TestTableOfSources(t *testing.T) {
 	for want, situations := range map[string][]situation{
-		"--archive-restore": {
+		fromArchive: {
 			{attached: true, survivor: true},
 			{attached: true, survivor: true, rescued: true},
 			{attached: true, survivor: true, messages: "lost commits"},

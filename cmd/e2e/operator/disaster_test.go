@@ -22,8 +22,9 @@ const (
 	reboots      nodeFault = "reboots"
 	lags         nodeFault = "lags" // It stops some time before the disaster, and stays down.
 	reverted     nodeFault = "is reverted"
-	lost         nodeFault = "is lost"
-	wiped        nodeFault = "boots with an empty disk" // It needs --existing-cluster.
+	lost         nodeFault = "is lost" // It stays down.
+	wiped        nodeFault = "boots with an empty disk"
+	copied       nodeFault = "boots with its files from a backup"
 )
 
 // postgresFault is what a disaster does to the archive's server.
@@ -47,14 +48,15 @@ type plan struct {
 	needs    string        // An action that the operator must take. Without it, seqd has not noticed the disaster.
 }
 
-// aimedPlans are the disasters after which an earlier release had no hold, named the wrong command, or created an empty
-// cluster. Every run begins with them.
+// aimedPlans are the disasters after which an earlier release had no hold, named the wrong command, or served old
+// values. Every run begins with them.
 var aimedPlans = []plan{
 	{"lost-commits", []nodeFault{lags, reverted, reverted}, "", "seqd cluster recover --hold --merge"},
 	{"site-snapshot", []nodeFault{reverted}, setBackAlone, "restore the archive"},
 	{"hasty-detach", []nodeFault{reverted}, abandoned, "seqd cluster recover --hold"},
-	{"lost-quorum", []nodeFault{keepsRunning, lost, lost}, undisturbed, "--archive-restore"},
+	{"lost-quorum", []nodeFault{keepsRunning, lost, lost}, undisturbed, fromArchive},
 	{"empty-disks", []nodeFault{wiped, wiped, wiped}, "", "seqd restore --hold"},
+	{"file-backup", []nodeFault{copied}, "", "seqd cluster recover --hold"},
 }
 
 func (w *world) randomPlan() plan {
@@ -63,13 +65,8 @@ func (w *world) randomPlan() plan {
 		nodes: make([]nodeFault, pick(w, []int{1, clusterSize, clusterSize, clusterSize, clusterSize})),
 	}
 
-	loss := lost
-	if w.usesExistingCluster() {
-		loss = wiped
-	}
-
 	for i := range p.nodes {
-		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, loss, loss})
+		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, copied, lost, wiped})
 	}
 
 	if w.archived {
@@ -81,12 +78,12 @@ func (w *world) randomPlan() plan {
 	return p
 }
 
-func (p plan) needsExistingCluster() bool { return slices.Contains(p.nodes, wiped) }
-
 // exception returns the manual's exception that lets the old history repeat IDs, or "". Each begins with the start of a
 // reverted node, and ends when the operator stops the cluster for the restore procedure. Nothing excuses a new history,
 // not even if all nodes have booted with empty disks.
 func (p plan) exception() string {
+	hasLaterData := func(f nodeFault) bool { return f == keepsRunning || f == reboots || f == lags }
+
 	switch {
 	case !slices.Contains(p.nodes, reverted):
 		return ""
@@ -94,7 +91,7 @@ func (p plan) exception() string {
 		return "A node forgets values that it has returned"
 	case p.postgres == staysDown || p.postgres == abandoned:
 		return "You start a reverted node while PostgreSQL is down"
-	case !slices.ContainsFunc(p.nodes, func(f nodeFault) bool { return f != reverted && f != lost && f != wiped }):
+	case !slices.ContainsFunc(p.nodes, hasLaterData):
 		return "" // The archive has later changes than every snapshot, so it must fence the cluster.
 	case p.postgres == setBack || p.postgres == setBackAlone || p.postgres == failsOver:
 		return "You revert seqd to a snapshot, and the archive lacks all later changes"
@@ -173,9 +170,8 @@ func newDisaster(t *testing.T, r *run, seed uint64, shop *pgserver.Server, choos
 		}
 	}
 
-	w.start(w.nodes...)
+	w.createCluster()
 	w.awaitVoters()
-	w.setExistingCluster(w.usesExistingCluster() || d.plan.needsExistingCluster())
 	d.app = startApplication(t.Context(), w.nodes, seed)
 	return d
 }
@@ -246,8 +242,9 @@ func (d *disaster) progress() {
 // makeCopies takes the backup and the snapshots, and stops whatever is to lag. Each copy lacks some later IDs.
 func (d *disaster) makeCopies() {
 	d.progress()
-	d.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", d.runningNode().peer)
+	d.takeBackup()
 	d.copyDisks()
+	d.copyFiles(d.withFault(copied)...)
 	d.progress()
 	time.Sleep(1500 * time.Millisecond) // A node records its commits once a second, and the leader its heartbeat.
 
@@ -282,8 +279,8 @@ func (d *disaster) withFault(faults ...nodeFault) (nodes []*node) {
 
 // strike carries out the plan. Machines that still have a disk boot, and start seqd without waiting for the operator.
 func (d *disaster) strike() {
-	d.kill(d.withFault(reboots, reverted, lost, wiped)...)
-	d.revertDisks(d.withFault(reverted)...)
+	d.kill(d.withFault(reboots, reverted, copied, lost, wiped)...)
+	d.revertDisks(d.withFault(reverted, copied)...)
 	d.missing = d.withFault(lost, wiped)
 	d.loseDisks(d.missing...)
 
@@ -307,10 +304,7 @@ func (d *disaster) strike() {
 	}
 
 	d.app.excused.Store(d.plan.exception() != "")
-	for _, n := range d.withFault(reboots, reverted, wiped) {
-		d.launch(n, d.clusterFlags(n)...)
-	}
-
+	d.boot(d.withFault(reboots, reverted, copied, wiped)...)
 	if d.plan.postgres == abandoned {
 		d.detachInHaste()
 	}

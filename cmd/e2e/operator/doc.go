@@ -27,22 +27,19 @@
 //
 // # Mistakes
 //
-// In four of seven worlds, the nodes get --existing-cluster after their first start. Every world ends with mistakes, for
-// which at least one node has that setting. All nodes lose their data and start again, but the operator has skipped the
-// restore, or the nodes have no archive or the wrong one. One machine may have the blank cluster that the package
-// starts. Every node must wait, say why, and reject the application's migration. The correct restore must then work.
-//
-// Another mistake leaves --archive-complete behind. A node with data must start and warn once, and an empty node must
-// show no ID to restore. With a release that lacks --existing-cluster, the test omits all of this.
+// The operator sets no option for safety, and makes mistakes that seqd must render harmless. Nodes start empty without
+// --join, before the restore, or without the right archive. The command seqd init runs on a node with data, on a node
+// that should have rejoined, or on all nodes. Nodes start from a file backup, and an old restore command runs again. In
+// each case the command must fail, or the nodes must not serve, and say why. The correct procedure must then work.
 //
 // # With an archive
 //
 // In TestOperatorWithArchive, the cluster has an archive in PostgreSQL, and the steps lose or revert its disks while
-// clients keep calling every node. The operator only empties the directories and passes the --archive-restore ID from
-// the server log, with --archive-complete if PostgreSQL has only restarted. PostgreSQL has an asynchronous standby,
-// which the steps promote after a crash, for a switchover or for a drill. The old primary boots again, pg_upgrade runs,
-// and the URL changes. No ID may repeat, no counter may have a gap, and nothing may be suspended. The seed selects the
-// margin, whether the archive is attached later, and whether the server is standalone.
+// clients keep calling every node. The operator only empties the directories and runs the command that seqd health
+// shows, with --complete if PostgreSQL has only restarted. PostgreSQL has an asynchronous standby, which the steps
+// promote after a crash, for a switchover or for a drill. The old primary boots again, pg_upgrade runs, and the URL
+// changes. No ID may repeat, no counter may have a gap, and nothing may be suspended. The seed selects the margin,
+// whether the archive is attached later, and whether the server is standalone.
 //
 // With ENDPOINT, the URL names only HAProxy or PgBouncer, which follows the primary a little late. Further steps then
 // move that address while the old primary still accepts writes, or has become a standby.
@@ -54,12 +51,12 @@
 // # Disasters
 //
 // TestDisasters checks the messages that lead out of a disaster. Each of its worlds suffers one: every node keeps
-// running, reboots, lags, is reverted or is lost, and the archive's PostgreSQL restarts, stays down, is reverted or
-// fails over. Sometimes the cluster is detached in haste. With --existing-cluster, a node that has lost its data boots
-// at once, and otherwise it stays down. The operator then does only what seqd health and the commands print, and what
-// the manual's table of sources says, while most clients ignore the order to stop. Every world must end healthy. An ID
-// may repeat only under an exception of the manual for reverted nodes (plan.exception), and never after the operator
-// has begun the restore procedure.
+// running, reboots, lags, is reverted, gets its files from a backup or is lost, and the archive's PostgreSQL restarts,
+// stays down, is reverted or fails over. Sometimes the cluster is detached in haste. A node that has lost its data
+// either boots at once or stays down. The operator then does only what seqd health and the commands print, and what the
+// manual's table of sources says, while most clients ignore the order to stop. Every world must end healthy. An ID may
+// repeat only under an exception of the manual for reverted nodes (plan.exception), and never after the operator has
+// begun the restore procedure.
 //
 // # Running the test
 //

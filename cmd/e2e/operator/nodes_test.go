@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,6 @@ import (
 // because the operator chooses the flags, and because some nodes are right not to start.
 type node struct {
 	name, port, peer string
-	existingCluster  bool // The node gets --existing-cluster from its next start.
 
 	process *proc.Process // Nil while the node is down.
 	ready   <-chan string
@@ -55,28 +55,12 @@ func (w *world) others(n *node) []*node {
 	return slices.DeleteFunc(slices.Clone(w.nodes), func(other *node) bool { return other == n })
 }
 
-// usesExistingCluster reports whether the operator sets --existing-cluster after the first start. The other worlds
-// check the guards that the setting would hide. The modulus differs from those of startWithArchive, so that all
-// combinations occur.
-func (w *world) usesExistingCluster() bool { return w.seed%7 < 4 }
-
-// setExistingCluster adds --existing-cluster to the flags of all nodes, or removes it.
-func (w *world) setExistingCluster(set bool) {
-	for _, n := range slices.Concat(w.nodes, w.spares) {
-		n.existingCluster = set
-	}
-}
-
-func (n *node) existingClusterFlag() []string {
-	return flagsIf(n.existingCluster, "--existing-cluster")
-}
-
 // clusterFlags returns the usual flags of a node.
 func (w *world) clusterFlags(n *node) []string { return append(w.archive.flags(), w.joinFlags(n)...) }
 
 // joinFlags returns the flags with which a node finds the cluster.
 func (w *world) joinFlags(n *node) []string {
-	flags := append(n.existingClusterFlag(), "--cluster-listen", n.peer)
+	flags := []string{"--cluster-listen", n.peer}
 	if w.standalone() {
 		return flags
 	}
@@ -86,21 +70,82 @@ func (w *world) joinFlags(n *node) []string {
 		peers = append(peers, member.peer)
 	}
 
-	return append(flags, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize))
+	return append(flags, "--join", strings.Join(peers, ","))
+}
+
+// settings returns the given flags, after those that a node always has.
+func (n *node) settings(flags []string) []string {
+	return append([]string{
+		"--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port,
+		"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql",
+	}, flags...)
+}
+
+// createCluster runs seqd init on one node, either before the nodes start or while they wait.
+func (w *world) createCluster() {
+	n := pick(w, w.nodes)
+	if w.oneIn(2) {
+		w.boot(w.nodes...)
+		w.awaitReason(n, isEmpty)
+	}
+
+	w.mustCommand(subject{}, n.initCommand(w.clusterFlags(n))...)
+	w.start(w.nodes...)
+}
+
+// initCommand returns seqd init with the given flags. If the node is running, the command gets only the data directory.
+func (n *node) initCommand(flags []string) []string {
+	if n.process != nil {
+		return []string{"seqd", "init", "--data-dir", n.name}
+	}
+	return append([]string{"seqd", "init"}, n.settings(flags)...)
+}
+
+// isEmpty is part of every reason for which an empty node waits.
+const isEmpty = " is empty"
+
+// awaitReason waits until a node gives a reason not to serve, and returns the output of seqd health. The reason is a
+// regular expression. The node must not serve meanwhile. If it exits, its server log must have the reason.
+func (w *world) awaitReason(n *node, reason string) (report string) {
+	pattern := regexp.MustCompile(reason)
+	w.await(n.name+" says: "+reason, func() bool {
+		if _, err := w.query(n, "postgres", "SELECT 1"); err == nil {
+			w.giveUp(subject{}, "%s serves, instead of saying: %s", n.name, reason)
+		}
+
+		report = w.report(n)
+		return (n.hasExited() || strings.HasPrefix(report, "unavailable: ")) && pattern.MatchString(report)
+	})
+
+	return report
+}
+
+// report returns the output of seqd health for a node, or its server log if it has exited by itself.
+func (w *world) report(n *node) string {
+	if n.hasExited() {
+		return n.process.Tail()
+	}
+	out, _ := w.inspect("seqd", "health", "--node", n.peer) // The text has the result.
+	return out
+}
+
+// hasExited reports whether the node has exited by itself.
+func (n *node) hasExited() bool {
+	if n.process == nil {
+		return false
+	}
+
+	select {
+	case <-n.process.Done():
+		return true
+	default:
+		return false
+	}
 }
 
 // launch starts the process of a node, and does not wait for it.
 func (w *world) launch(n *node, flags ...string) {
-	application := []string{"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql"}
-	w.launchBlank(n, append(application, flags...)...)
-}
-
-// launchBlank is launch without the application's database and scripts.
-func (w *world) launchBlank(n *node, flags ...string) {
-	words := append([]string{
-		"seqd", "--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port,
-	}, flags...)
-
+	words := append([]string{"seqd"}, n.settings(flags)...)
 	w.script.add(subject{}, "%s >>%s.log 2>&1 & %[2]s=$!", shellWords(words...), n.name)
 	var err error
 	n.process, n.ready, err = proc.StartSeqd(w.prepare(context.Background(), words...))
@@ -128,11 +173,18 @@ func (w *world) awaitReady(n *node, limit time.Duration) bool {
 	return false
 }
 
-// start starts nodes with their usual flags, and waits until they are ready.
-func (w *world) start(nodes ...*node) {
+// boot starts those of the nodes that are down with their usual flags, and does not wait for them.
+func (w *world) boot(nodes ...*node) {
 	for _, n := range nodes {
-		w.launch(n, w.clusterFlags(n)...)
+		if n.process == nil {
+			w.launch(n, w.clusterFlags(n)...)
+		}
 	}
+}
+
+// start is like boot, but waits until the nodes are ready. None of them must have been awaited since its start.
+func (w *world) start(nodes ...*node) {
+	w.boot(nodes...)
 	for _, n := range nodes {
 		w.mustBecomeReady(n)
 	}

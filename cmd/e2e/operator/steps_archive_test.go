@@ -1,9 +1,13 @@
 package operator
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // archiveSteps begins with the shortSteps steps of a short run, which need the restore's skip, the fence, and
@@ -36,9 +40,11 @@ var archiveSteps = []step{
 	{name: "replace-paused", take: (*world).replacePaused},
 	{name: "rehearse", take: loaded((*world).rehearse)},
 
-	{name: "forget-archive", take: loaded((*world).forgetArchive, (*world).restoreArchive), mistake: true},
-	{name: "wrong-archive", take: loaded((*world).nameWrongArchive, (*world).restoreArchive), mistake: true},
-	{name: "leftover-complete", take: loaded((*world).leaveArchiveComplete, (*world).restoreArchive), mistake: true},
+	{name: "forget-archive", take: loaded((*world).forgetArchive, (*world).restoreArchive)},
+	{name: "wrong-archive", take: loaded((*world).nameWrongArchive, (*world).restoreArchive)},
+	{name: "repeat-restore", take: loaded((*world).restoreArchive, (*world).repeatRestore, (*world).restoreArchive)},
+	{name: "init-with-archive", take: loaded((*world).initWithUsedArchive, (*world).restoreArchive)},
+	{name: "copies-with-archive", take: loaded((*world).revertAllToCopies, (*world).restoreArchive)},
 }
 
 const shortSteps = 3
@@ -54,7 +60,8 @@ func (r *run) archiveDeck() []step {
 		deck = slices.DeleteFunc(slices.Concat(deck, endpointSteps), func(s step) bool { return s.name == "drill" })
 	}
 
-	ordinary := strings.Fields("template options options-rollback alter alter-rollback transfer-leader restart kill empty-node advance-check")
+	ordinary := strings.Fields("template options options-rollback alter alter-rollback transfer-leader restart kill " +
+		"empty-node advance-check move-directory init-with-data init-instead-of-rejoin start-copy")
 	return slices.Concat(deck,
 		slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !slices.Contains(ordinary, s.name) }))
 }
@@ -80,7 +87,7 @@ func (w *world) beginOutage() {
 	if w.oneIn(3) && !w.standalone() && !w.short() {
 		n := w.leader()
 		w.kill(n)
-		w.launch(n, w.clusterFlags(n)...)
+		w.boot(n)
 		w.wait(5 * time.Second)
 	}
 }
@@ -145,6 +152,23 @@ func (w *world) loseMost() {
 func (w *world) copyDisks() {
 	for _, n := range w.nodes {
 		w.pause(n)
+		w.snapshotDisk(n)
+		w.unpause(n)
+	}
+}
+
+// snapshotDisk makes a copy that seqd cannot tell from the original.
+func (w *world) snapshotDisk(n *node) {
+	w.remove(subject{}, n.name+".old")
+	w.script.add(subject{}, "cp -a %s %[1]s.old; rm %[1]s.old/original", n.name)
+	dir := filepath.Join(w.dir, n.name)
+	must.OK(w.t, seqdserver.SnapshotDisk(dir, dir+".old"))
+}
+
+// copyFiles makes a file backup of running nodes.
+func (w *world) copyFiles(nodes ...*node) {
+	for _, n := range nodes {
+		w.pause(n)
 		w.copyDirectory(n.name)
 		w.unpause(n)
 	}
@@ -163,7 +187,7 @@ func (w *world) copyOutdatedDisks() {
 	if w.oneIn(3) && !w.short() {
 		w.stop(w.nodes...)
 		for _, n := range w.nodes {
-			w.copyDirectory(n.name)
+			w.snapshotDisk(n)
 		}
 		w.start(w.nodes...)
 	} else {
@@ -283,7 +307,8 @@ func (w *world) replacePaused() {
 func (w *world) rehearse() {
 	n := w.spares[0]
 	w.launch(n, append(w.archive.flags(), "--cluster-listen", n.peer)...)
-	w.await("the staging server logs --archive-restore ID", func() bool { return w.loggedID(n) != "" })
+	w.awaitReason(n, archiveIsUsed)
+	w.mustFail(archiveIsUsed, n.initCommand(nil)...)
 	w.loseDisks(n)
 
 	w.use(w.home())

@@ -1,7 +1,5 @@
 package operator
 
-import "time"
-
 func (w *world) transferLeader() {
 	w.awaitVoters()
 	// A transfer can time out on a busy machine, which is one more change of leader.
@@ -62,34 +60,4 @@ func (w *world) rejoin(n *node) {
 		w.mustCommand(subject{}, "seqd", "cluster", "remove", n.name, "--node", w.leader().peer)
 		w.start(n)
 	}
-}
-
-// strayWait is how long the application waits for a node that is right never to become ready.
-const strayWait = 3 * time.Second
-
-// emptyNodeWithoutJoin starts a node on an empty directory without --join, as the first node of a cluster is often
-// started. It lacks --existing-cluster too. The application calls it as soon as it can. The operator then notices the
-// mistake and corrects it.
-func (w *world) emptyNodeWithoutJoin() {
-	w.awaitVoters()
-	n := w.runningNode()
-	w.loseDisks(n)
-	w.use(w.home())
-	w.launch(n, "--cluster-listen", n.peer)
-	w.awaitReady(n, strayWait)
-
-	// The lineages are forked, so that a violation does not spoil the rest of the world.
-	stray := &database{name: homeDatabase, lineages: map[*kind]*lineage{}, sources: []*database{w.home()}}
-	for _, k := range kinds {
-		about := subject{stray, k}
-		stray.lineages[k] = w.fork(about, w.home().lineages[k])
-		sql := w.statement(about)
-		rows, _ := w.query(n, homeDatabase, sql) // Any error will do.
-		w.record(about, n, sql, w.parse(rows))
-	}
-
-	stray.lineages = nil
-	w.loseDisks(n)
-	w.rejoin(n)
-	w.use(w.databases...)
 }

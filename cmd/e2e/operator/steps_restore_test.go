@@ -24,9 +24,18 @@ func (w *world) useAll() { w.use(w.databases...) }
 // restoreBackup takes a backup, calls meanwhile, and loses the cluster. It returns the node into whose directory it has
 // restored the backup.
 func (w *world) restoreBackup(meanwhile func(), flags ...string) *node {
-	w.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", w.runningNode().peer)
+	w.takeBackup()
 	meanwhile()
 	w.loseDisks(w.nodes...)
+	return w.restoreFile(flags)
+}
+
+func (w *world) takeBackup() {
+	w.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", w.runningNode().peer)
+}
+
+// restoreFile restores the backup into the directory of a random node, and returns that node.
+func (w *world) restoreFile(flags []string) *node {
 	n := pick(w, w.nodes)
 	words := []string{"seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name}
 	w.mustCommand(subject{}, append(words, flags...)...)
@@ -41,13 +50,25 @@ func (w *world) recoverAndSync() {
 
 // recoverNode creates a new cluster from a node that was down during meanwhile, and returns that node.
 func (w *world) recoverNode(meanwhile func(), flags ...string) *node {
+	n := w.currentNode()
+	w.kill(n)
+	meanwhile()
+	return w.recoverFrom(n, flags)
+}
+
+// currentNode returns a random node that has all databases and options.
+func (w *world) currentNode() *node {
 	w.awaitVoters()
 	n := w.runningNode()
 
-	// A node catches up before it reports that a name does not exist. It then has all databases and options.
+	// A node catches up before it reports that a name does not exist.
 	_, _ = w.retry(n, "postgres", "DROP SEQUENCE IF EXISTS there_is_none")
+	return n
+}
+
+// recoverFrom discards the data of all other nodes, creates a new cluster from that of n, and returns n.
+func (w *world) recoverFrom(n *node, flags []string) *node {
 	w.kill(n)
-	meanwhile()
 	w.loseDisks(w.others(n)...)
 
 	words := append([]string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}, flags...)
@@ -67,7 +88,7 @@ func (w *world) expectSuspendedKeys() {
 
 // checkAndReopen finishes a restore or a recovery without a hold, from the first start of the node.
 func (w *world) checkAndReopen(n *node) {
-	w.launch(n, append(n.existingClusterFlag(), "--cluster-listen", "off")...)
+	w.launch(n, "--cluster-listen", "off")
 	w.mustBecomeReady(n)
 	keysFirst := w.oneIn(2) // An operator can forget the keys, which must then fail.
 	for _, db := range w.databases {

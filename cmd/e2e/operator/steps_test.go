@@ -15,8 +15,6 @@ type step struct {
 	needsCluster bool
 	// optional is true if a short run omits the step, unless STEPS selects it.
 	optional bool
-	// mistake is true if the operator makes a mistake that seqd must catch. Such steps come last.
-	mistake bool
 }
 
 var steps = []step{
@@ -55,31 +53,26 @@ var steps = []step{
 	{name: "restart", take: func(w *world) { w.interrupt(w.stop) }},
 	{name: "kill", take: func(w *world) { w.interrupt(w.kill) }},
 	{name: "empty-node", take: (*world).emptyNode, needsCluster: true},
-	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin},
+	{name: "move-directory", take: (*world).moveDirectory},
 
-	{name: "skip-restore", take: (*world).skipRestore, mistake: true},
+	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin, needsCluster: true, optional: true},
+	{name: "skip-restore", take: func(w *world) { w.holdAndAdvance(w.skipRestore) }},
+	{name: "init-with-data", take: (*world).initWithData},
+	{name: "init-instead-of-rejoin", take: (*world).initInsteadOfRejoin, needsCluster: true},
+	{name: "init-without-quorum", take: func(w *world) { w.holdAndAdvance(w.initWithoutQuorum) }, optional: true},
+	{name: "init-all", take: func(w *world) { w.holdAndAdvance(w.initAllAndRestore) }, optional: true},
+	{name: "start-copy", take: (*world).startCopy, needsCluster: true, optional: true},
+	{name: "start-all-copies", take: func(w *world) { w.holdAndAdvance(w.recoverCopy) }, optional: true},
 }
 
 // minSteps is the least number of steps in a world. If fewer are selected, they are repeated.
 const minSteps = 8
 
-// shuffledDeck returns the selected steps in random order, with the mistakes at the end.
+// shuffledDeck returns the selected steps in random order.
 func (w *world) shuffledDeck() []step {
-	var ordinary, mistakes []step
-	for _, s := range slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck)) {
-		if s.mistake {
-			mistakes = append(mistakes, s)
-		} else {
-			ordinary = append(ordinary, s)
-		}
-	}
-
-	random := rand.New(rand.NewPCG(w.seed, 0))
-	for _, deck := range [][]step{ordinary, mistakes} {
-		random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
-	}
-
-	return append(ordinary, mistakes...)
+	deck := slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck))
+	rand.New(rand.NewPCG(w.seed, 0)).Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	return deck
 }
 
 // live takes the selected steps. A short run omits a copy if an earlier one had the same aspect.

@@ -85,10 +85,9 @@ func newWorld(t *testing.T, r *run, seed uint64) *world {
 	if r.archived {
 		w.startWithArchive()
 	} else {
-		w.start(w.nodes...)
+		w.createCluster()
 	}
 
-	w.setExistingCluster(w.usesExistingCluster())
 	if !w.standalone() {
 		w.tally.clusters++
 	}
