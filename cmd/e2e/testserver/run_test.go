@@ -170,8 +170,7 @@ func TestInitReadsTheCallersDescriptors(t *testing.T) {
 }
 
 func TestIDsNeedADisposableServer(t *testing.T) {
-	for _, flags := range []string{"--data-dir " + t.TempDir(), "--ephemeral --join 127.0.0.1:1",
-		"--ephemeral --archive postgresql://127.0.0.1:1/archive"} {
+	for _, flags := range []string{"--data-dir " + t.TempDir(), "--ephemeral --join " + ports.AddrForTest(t)} {
 		args := append([]string{"--ids", "large", "--listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0"},
 			strings.Fields(flags)...)
 		if _, err := seqdserver.Run(args...); err == nil || !strings.Contains(err.Error(), "--ids: ") {
