@@ -30,7 +30,7 @@ func (d *Dir) deliberate() bool {
 // isBlank reports whether the verified contents of the directory are those of a blank cluster.
 func (d *Dir) isBlank(c *contents) bool {
 	large := c.bytes > blankLogMax || (c.snapshot != nil && c.snapshot.Size > blankSnapshotMax)
-	inDispute := d.has(differenceFile) || d.has(verdictFile) || d.has(lostCommitFile)
+	inDispute := d.has(differenceFile) || d.has(verdictFile) || d.has(lostCommitFile) || d.has(overwrittenFile)
 	if d.deliberate() || d.joining || d.Recovered() || large || inDispute {
 		return false
 	}
@@ -77,7 +77,7 @@ func Pristine(store *engine.Store) bool {
 func HoldsCluster(path string) bool {
 	d := &Dir{path: path}
 	if !d.has(identityFile) {
-		return d.has(logFile) && !d.has(initFile)
+		return (d.has(logFile) || d.has(recoveredDir)) && !d.has(initFile)
 	}
 	if b, err := os.ReadFile(d.file(identityFile)); err != nil || !d.identity.decode(b) || d.deliberate() {
 		return true

@@ -43,7 +43,7 @@ func Begin(path, node string) (*Creation, error) {
 	switch {
 	case d.fresh:
 	case d.holdsBlank():
-		err = errors.Join(d.forget(), d.begin(node))
+		err = d.forget()
 	default:
 		err = fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory",
 			path, peer.NameOf(d.identity.Node))
