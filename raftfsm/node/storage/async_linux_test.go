@@ -84,7 +84,7 @@ func TestFailedAsyncSyncIsNotRepeated(t *testing.T) {
 func TestAppendIsSyncedOnEveryPath(t *testing.T) {
 	defer func(original func() bool) { onOneProc = original }(onOneProc)
 
-	s := opened(t, t.TempDir(), 0)
+	s := opened(t, t.TempDir())
 	for _, oneProc := range []bool{false, true} {
 		onOneProc = func() bool { return oneProc }
 		f, err := s.tailed.openFile(os.O_CREATE)

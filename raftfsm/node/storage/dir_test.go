@@ -23,6 +23,7 @@ func TestForeignDirectories(t *testing.T) {
 		{"unrelated files", map[string]string{"thesis.txt": "x"}, `was not created by seqd (it contains "thesis.txt"`},
 		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not created by seqd"},
 		{"only a log", map[string]string{"raft.db": "x"}, "contains a Raft log (raft.db) but no identity.json"},
+		{"waited in", map[string]string{waitingFile: "x", newWaitingFile: "", claimFile: "b", lockFile: ""}, ""},
 		{"begun, not finished", map[string]string{initFile: "", logFile: "half a"}, ""},
 		{"newer", map[string]string{identityFile: `{"format": 4, "cluster": "c", "node": "n"}`},
 			"has format 4, but this release supports only formats up to 3"},
@@ -57,12 +58,13 @@ func TestForeignDirectories(t *testing.T) {
 			}
 
 			wantRefusal(t, dir, c, tt.message)
+			wantNoCreation(t, dir)
 		})
 	}
 
 	file := filepath.Join(t.TempDir(), "file")
 	put(t, file, "x")
-	if _, err := Open(file, Config{}); err == nil {
+	if _, err := Open(file, Config{}); err == nil || errors.Is(err, ErrEmpty) {
 		t.Error("Open with a regular file as the data directory succeeded, want an error")
 	}
 }
@@ -153,8 +155,7 @@ func TestCreateRejectsTheDataOfAnotherNode(t *testing.T) {
 // Requests from other nodes and from tools can outlast a node, whose directory another process may then be using.
 func TestClosedStoreWritesNoNotes(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(dir, Config{})
-	must.OK(t, err)
+	s := joined(t, dir, Config{})
 	must.OK(t, s.Close())
 
 	for file, err := range map[string]error{

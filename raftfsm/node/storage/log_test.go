@@ -107,8 +107,7 @@ func (hanging) StoreLogs([]*raft.Log) error {
 
 func TestHungWriteIsMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := Open(t.TempDir(), Config{WrapLog: func(file seams.Log) seams.Log { return hanging{file} }})
-		must.OK(t, err)
+		s := joined(t, t.TempDir(), Config{WrapLog: func(file seams.Log) seams.Log { return hanging{file} }})
 		defer s.Close()
 
 		go func() { _ = s.log.StoreLog(&raft.Log{Index: 1}) }()
@@ -136,11 +135,10 @@ func TestSpaceIsReserved(t *testing.T) {
 // TestFullDiskIsKnownDuringFirstCheck matters because a node decides at its start whether to announce that it is ready.
 func TestFullDiskIsKnownDuringFirstCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := Open(t.TempDir(), Config{FreeSpace: func() (uint64, uint64, error) {
+		s := joined(t, t.TempDir(), Config{FreeSpace: func() (uint64, uint64, error) {
 			time.Sleep(time.Millisecond)
 			return 0, 1 << 40, nil
 		}})
-		must.OK(t, err)
 		defer s.Close()
 
 		results := make(chan error)

@@ -59,7 +59,7 @@ func (x *tampered) replace(name, from string) {
 // snapshot copies the state of the snapshot in x.old into a new one, whose metadata names the given entry.
 func (x *tampered) snapshot(index uint64) error {
 	_, trans := raft.NewInmemTransport("a")
-	sink, err := x.Snapshots.Create(raft.SnapshotVersionMax, index, 2, alone, 1, trans)
+	sink, err := x.Snapshots.Create(raft.SnapshotVersionMax, index, 2, alone("a"), 1, trans)
 	if err != nil {
 		return err
 	}
@@ -288,7 +288,7 @@ func TestSnapshotsThatKeepFailing(t *testing.T) {
 		t.Helper()
 
 		_, trans := raft.NewInmemTransport("a")
-		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, alone, 1, trans)
+		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, alone("a"), 1, trans)
 		if err == nil {
 			err = errors.Join(codec.WriteSnapshot(sink, codec.Header{Cluster: s.Identity.Cluster},
 				engine.NewStore(), &codec.Cluster{}), sink.Close())

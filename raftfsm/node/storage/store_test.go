@@ -32,12 +32,25 @@ func TestMain(m *testing.M) {
 
 var sequenceID = engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}
 
+// joined returns the new store of a node whose request to join has succeeded.
+func joined(t testing.TB, dir string, c Config) *Store {
+	t.Helper()
+
+	v, err := Occupy(dir, nil)
+	must.OK(t, err)
+	defer v.Close()
+
+	s, rejection, err := v.Join(c, func() error { return nil })
+	must.OK(t, errors.Join(rejection, err))
+	return s
+}
+
 // initialized opens a new data directory, and makes it that of a one-node cluster in term 2.
 func initialized(t testing.TB, dir string) (*Store, Log) {
 	t.Helper()
 
-	s, err := Open(dir, Config{})
-	must.OK(t, err)
+	wantEmpty(t, dir)
+	s := joined(t, dir, Config{})
 	log, err := s.Log()
 	must.OK(t, err)
 	must.OK(t, log.Stable.SetUint64(keyCurrentTerm, 2))
@@ -45,20 +58,18 @@ func initialized(t testing.TB, dir string) (*Store, Log) {
 		Index: 1,
 		Term:  1,
 		Type:  raft.LogConfiguration,
-		Data:  raft.EncodeConfiguration(alone),
+		Data:  raft.EncodeConfiguration(alone("a")),
 	}))
-	must.OK(t, s.Initialize(s.Identity, false))
+	must.OK(t, errors.Join(s.Initialize(s.Identity), s.MarkJoined()))
 
 	return s, log
 }
-
-var alone = raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}}
 
 // beginSnapshot starts a snapshot of the given entry of term 2.
 func beginSnapshot(t testing.TB, store raft.SnapshotStore, index uint64) raft.SnapshotSink {
 	t.Helper()
 	_, trans := raft.NewInmemTransport("a")
-	sink, err := store.Create(raft.SnapshotVersionMax, index, 2, alone, 1, trans)
+	sink, err := store.Create(raft.SnapshotVersionMax, index, 2, alone("a"), 1, trans)
 	must.OK(t, err)
 	return sink
 }
@@ -162,6 +173,19 @@ func wantRefusal(t testing.TB, dir string, c Config, message string) {
 	}
 }
 
+// wantEmpty checks that a server would wait in a directory.
+func wantEmpty(t testing.TB, dir string) {
+	t.Helper()
+
+	s, err := Open(dir, Config{})
+	if err == nil {
+		must.OK(t, s.Close())
+	}
+	if !errors.Is(err, ErrEmpty) || HoldsCluster(dir) {
+		t.Fatalf("Open returned %v, and HoldsCluster %t; want an empty directory", err, HoldsCluster(dir))
+	}
+}
+
 // read returns the state of a data directory, as a recovery reads it. A warning counts as an error.
 func read(t testing.TB, dir string) (state []byte, err error) {
 	t.Helper()
@@ -200,13 +224,11 @@ func inLog(t testing.TB, dir string, change func(s *logStore)) {
 	must.OK(t, s.Close())
 }
 
-// copyDataDir copies a data directory and returns the path of the copy.
+// copyDataDir returns the path of a copy of a data directory that passes for the original, like a snapshot of the disk.
 func copyDataDir(t testing.TB, dir string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "copy")
-	if err := os.CopyFS(to, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(os.CopyFS(to, os.DirFS(dir)), os.RemoveAll(filepath.Join(to, originalFile))))
 	return to
 }
 
@@ -258,18 +280,17 @@ func TestSecondProcessIsRejected(t *testing.T) {
 // TestEmptyLogIsValidOnlyWhileJoining checks that a node that has received its cluster's state must still have it.
 func TestEmptyLogIsValidOnlyWhileJoining(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(dir, Config{})
-	must.OK(t, err)
+	s := joined(t, dir, Config{})
 	id := Identity{Format: plainVersion, Cluster: "joined", Node: s.Identity.Node}
-	must.OK(t, errors.Join(s.log.SetUint64(keyCurrentTerm, 0), s.Initialize(id, true), s.Close()))
+	must.OK(t, errors.Join(s.log.SetUint64(keyCurrentTerm, 0), s.Initialize(id), s.Close()))
 
 	if _, err := read(t, dir); err == nil || !strings.Contains(err.Error(), "never received any data") {
 		t.Errorf("reading for a recovery returned %v, want an error that there is no data", err)
 	}
 
-	s, err = Open(dir, Config{})
+	s, err := Open(dir, Config{})
 	must.OK(t, err)
-	if s.Identity != id || !s.Joining || s.Fresh() {
+	if s.Identity != id || !s.Joining || !s.Existed {
 		t.Errorf("reopened as %+v", s)
 	}
 

@@ -35,15 +35,19 @@ const (
 func reopened(t *testing.T, dir string, format uint64) (*Store, Log) {
 	s, _ := initialized(t, dir)
 	must.OK(t, s.Close())
-	s = opened(t, dir, format)
+
+	s, err := Open(dir, Config{Format: func() uint64 { return format }, Fatal: func(error) {}})
+	must.OK(t, err)
+	t.Cleanup(func() { _ = s.Close() })
+
 	log, err := s.Log()
 	must.OK(t, err)
 	return s, log
 }
 
-func opened(t *testing.T, dir string, format uint64) *Store {
-	s, err := Open(dir, Config{Format: func() uint64 { return format }, Fatal: func(error) {}})
-	must.OK(t, err)
+// opened is like joined, but tolerates failed writes, and closes the store at the end of the test.
+func opened(t *testing.T, dir string) *Store {
+	s := joined(t, dir, Config{Fatal: func(error) {}})
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -66,17 +70,50 @@ func TestSyncsOfNewDirectory(t *testing.T) {
 		+raft.db sync raft.db
 		~raft.db sync raft.db`+boltCommit+`
 		+snapshots sync .`,
-		func(dir string) func() error { return func() error { return openAndClose(dir) } })
+		func(dir string) func() error {
+			v := occupied(t, dir)
+			return func() error {
+				s, _, err := v.Join(Config{}, func() error { return nil })
+				if err != nil {
+					return err
+				}
+				return s.Close()
+			}
+		})
+}
+
+// creationSyncs is the trace of initialize. The identity file makes the directory valid, so it must come last.
+const creationSyncs = `
+	+initializing +lock sync .
+	~initializing sync initializing
+	+last-run sync last-run
+	+snapshots sync .
+	+raft.db sync raft.db
+	~raft.db sync raft.db` + boltCommit + `
+	+snapshots/N-N-N.tmp sync snapshots/N-N-N.tmp/meta.json
+	+snapshots/N-N-N.tmp/label.crc32c +snapshots/N-N-N.tmp/state.bin sync snapshots/N-N-N.tmp/label.crc32c
+	sync snapshots/N-N-N.tmp
+	~snapshots/N-N-N.tmp/state.bin sync snapshots/N-N-N.tmp/state.bin
+	~snapshots/N-N-N.tmp/meta.json sync snapshots/N-N-N.tmp/meta.json
+	+snapshots/N-N-N -snapshots/N-N-N.tmp sync snapshots` + boltCommit + `
+	+original.tmp sync original.tmp
+	+identity.json.tmp +original -original.tmp ` + identitySyncs + `
+	+identity.json -identity.json.tmp sync .
+	-initializing`
+
+func TestSyncsOfCreation(t *testing.T) {
+	synctrace.Check(t, creationSyncs, func(dir string) func() error { return func() error { return initialize(dir) } })
 }
 
 func TestSyncsOfJoin(t *testing.T) {
 	synctrace.Check(t, `
-		+identity.json.tmp +joining `+identitySyncs+`
+		+joining +original.tmp sync original.tmp
+		+identity.json.tmp +original -original.tmp `+identitySyncs+`
 		+identity.json -identity.json.tmp sync .
 		-initializing -joining sync .`,
 		func(dir string) func() error {
-			s := opened(t, dir, 0)
-			return func() error { return errors.Join(s.Initialize(s.Identity, true), s.MarkJoined()) }
+			s := opened(t, dir)
+			return func() error { return errors.Join(s.Initialize(s.Identity), s.MarkJoined()) }
 		})
 }
 
@@ -131,10 +168,10 @@ func TestSyncsOfSnapshot(t *testing.T) {
 		~snapshots/N-N-N.tmp/meta.json sync snapshots/N-N-N.tmp/meta.json
 		+snapshots/N-N-N -snapshots/N-N-N.tmp sync snapshots`,
 		func(dir string) func() error {
-			s := opened(t, dir, 0)
+			s := opened(t, dir)
 			_, trans := raft.NewInmemTransport("a")
 			return func() error {
-				sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 2, alone, 1, trans)
+				sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 2, alone("a"), 1, trans)
 				if err != nil {
 					return err
 				}
@@ -149,7 +186,8 @@ func TestSyncsOfForget(t *testing.T) {
 	// A directory with neither the marker nor the identity file would be rejected.
 	synctrace.Check(t, `
 		+initializing sync .
-		-identity.json sync .`,
+		-identity.json sync .
+		-original -raft.db -snapshots sync .`,
 		func(dir string) func() error {
 			s, _ := initialized(t, dir)
 			must.OK(t, s.Close())
@@ -197,7 +235,8 @@ func TestSyncsOfRecovery(t *testing.T) {
 		+recovered/snapshots/N-N-N -recovered/snapshots/N-N-N.tmp sync recovered/snapshots
 		~recovered/raft.db sync recovered/raft.db
 		~recovered/raft.db sync recovered/raft.db
-		+recovered/identity.json.tmp sync recovered/identity.json.tmp
+		+recovered/original.tmp sync recovered/original.tmp
+		+recovered/identity.json.tmp +recovered/original -recovered/original.tmp sync recovered/identity.json.tmp
 		sync recovered
 		sync .
 		sync ..
@@ -211,6 +250,10 @@ func TestSyncsOfRecovery(t *testing.T) {
 		sync .
 		+before-c/snapshots -snapshots sync before-c
 		sync .
+		+before-c/original -original sync before-c
+		sync .
+		+original -recovered/original sync .
+		sync recovered
 		-recovered/snapshots +snapshots sync .
 		sync recovered
 		+raft.db -recovered/raft.db sync .
@@ -241,7 +284,7 @@ func TestSyncsOfIdleNode(t *testing.T) {
 
 	inBackground = (*busy).run
 	dir := t.TempDir()
-	s := opened(t, dir, 0)
+	s := opened(t, dir)
 	put(t, s.Dir.file(lockFile), "") // A trace shows only the writes that change a file.
 
 	synctrace.Expect(t, dir, "sync raft.db", func() error {

@@ -151,6 +151,7 @@ const (
 	Sockets  = "SEQD_REQUIRE_SOCKETS"  // a kernel that reveals the owner and the network namespace of a socket
 	IOURing  = "SEQD_REQUIRE_IO_URING" // a kernel that allows io_uring
 	IPv6     = "SEQD_REQUIRE_IPV6"     // the address ::1
+	Btime    = "SEQD_REQUIRE_BTIME"    // a file system that keeps the time at which a file was created
 )
 
 // Missing skips a test that cannot run, or fails it if the environment variable is set to 1. why describes the missing
