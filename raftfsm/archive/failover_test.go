@@ -424,11 +424,10 @@ func TestRestoreAfterEventNeedsHold(t *testing.T) {
 			stated.config.Archive.Store = s.store.Become(event).Copy("here")
 			newServer(t, s.store).refuses(reason)
 
-			r.config.Archive.Complete = "an earlier cluster"
 			r.start().wantHold(true)
 			r.lose().start().wantHold(true)
 
-			stated.config.Archive.Complete = s.ClusterID()
+			stated.config.Archive.Complete = true
 			stated.start().wantHold(false).wantKeys(2, 2)
 		})
 	}
@@ -557,7 +556,7 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			x.b.Store.(*memstore.Store).Demote()
 			x.lists(newServer(t, x.store)).refuses("make b the primary")
 			r := x.lists(x.replacement())
-			r.config.Archive.Complete = x.ClusterID()
+			r.config.Archive.Complete = true
 			r.start().wantHold(true)
 		})
 	})

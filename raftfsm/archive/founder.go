@@ -22,11 +22,6 @@ const quietPeriod = 3 * time.Second
 type Founder struct {
 	chain
 	cluster string
-	state   *State // The new cluster's state, or nil.
-	from    Link   // The tip from which that state was derived.
-	// alive is set once the old cluster has been seen running. It stays set, or the restore would happen at that
-	// cluster's next pause.
-	alive error
 }
 
 // NewFounder returns a Founder for the cluster with the given new ID. The caller must call Close.
@@ -47,8 +42,7 @@ func (f *Founder) Check(ctx context.Context) error {
 }
 
 // check returns the copy to continue, and whether a restore of it starts on hold. It fails if the archive permits no
-// new cluster. Once it has found a copy, it moves the chain to that tip, and discards the state and the upload of an
-// earlier attempt unless they are still valid.
+// new cluster. Once it has found a copy, it moves the chain to that tip.
 func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err error) {
 	v, err := survey(ctx, f.Store, thoroughly, time.Now)
 	if err == nil {
@@ -58,14 +52,7 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 		return c, d, err
 	}
 
-	moved := f.Restore != "" && c.Origin.Differs(f.at.Origin) // The restore may now need a hold.
 	f.resume(c)
-	if !moved && f.hasStateFor(c) {
-		return c, f.state.Decision, nil // An earlier attempt continues.
-	}
-
-	f.state = nil
-	f.endUpload()
 
 	used := v.where(func(c candidate) bool { return !c.empty() })
 	if c.empty() && len(used) > 0 {
@@ -87,22 +74,13 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 		d = hold.Decision{Hold: true, Reason: "--hold was given"}
 	}
 
-	return c, d, f.alive
+	return c, d, nil
 }
 
 // isUnfinished reports whether c holds only what an interrupted creation of this cluster has written. Such a cluster has
 // never served, because a leader first appends a record with its own mark.
 func (f *Founder) isUnfinished(c candidate) bool {
 	return f.Unfinished == f.cluster && c.cluster == f.cluster && c.mark == c.archive && c.stage != closed
-}
-
-// hasStateFor reports whether an earlier attempt has prepared a state that is still valid for c. The tip must be the
-// one from which the state was derived, or a record of that attempt.
-func (f *Founder) hasStateFor(c candidate) bool {
-	if f.state == nil {
-		return false
-	}
-	return c.Link == f.from || c.mark == f.state.Cluster.Archive.Current.ID
 }
 
 // CheckJoin returns an error if the archive shows that the given cluster is not the one to join. If the archive cannot
@@ -138,31 +116,26 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 }
 
 // Found stores the new cluster's state in the archive, and returns it. The state is that of the lost cluster if
-// Options.Restore is set, and "initial" otherwise. After an error, Found may be called again.
+// Options.Restore is set, and "initial" otherwise. It may be called only once.
 //
 // The first record fences the old cluster, and only the last one changes the cluster ID. A restore that is interrupted
 // before then can be repeated with the same options. Afterward, the new cluster is the one to restore, even if it never
 // ran.
 func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	c, d, err := f.check(ctx)
-	if err == nil && f.state == nil {
-		err = f.prepare(ctx, initial, c, d)
-	}
 	if err != nil {
 		return nil, err
 	}
 
-	s := f.state
-	if f.upload == nil {
-		store := s.Store.Snapshot()
-		f.beginUpload(func() (codec.Header, *engine.Store, *codec.Cluster) { return s.Header, store, s.Cluster })
+	s, err := f.prepare(ctx, initial, c, d)
+	if err != nil {
+		return nil, err
 	}
 
+	store := s.Store.Snapshot()
+	f.beginUpload(func() (codec.Header, *engine.Store, *codec.Cluster) { return s.Header, store, s.Cluster })
 	for u := f.upload; f.upload != nil; {
-		if u.ready == nil {
-			u.ready = <-u.parts
-		}
-
+		u.ready = <-u.parts
 		r := record{header: f.tip}
 		r.archive = s.Cluster.Archive.ID
 		r.mark = s.Cluster.Archive.Current.ID
@@ -181,10 +154,10 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	return s, nil
 }
 
-// prepare sets f.state to the new cluster's state, and sets f.stamp. It starts from s, except in a restore, where it
+// prepare returns the new cluster's state, and sets f.stamp. It starts from s, except in a restore, where it
 // waits until the archive is quiet, replays it, and begins a hold if one is needed. The parameters c and d are the
 // results of check.
-func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Decision) (err error) {
+func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Decision) (_ *State, err error) {
 	mark := rand.Text()
 	if f.Restore == "" && !c.empty() {
 		mark = c.mark // A further interruption must leave the archive recognizable as unfinished.
@@ -200,12 +173,12 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 	if f.Restore != "" {
 		c, d, err = f.awaitQuiet(ctx, c)
 		if err != nil {
-			return err
+			return nil, err
 		}
 
 		s, err = replay(ctx, f.Store, f.at, f.tip)
 		if err != nil {
-			return err
+			return nil, err
 		}
 
 		old := s.Cluster.Archive
@@ -235,14 +208,11 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 		f.stamp.owed = h.Index // If this restore is interrupted, the next one needs a hold too.
 	}
 
-	f.state = &State{Header: h, Store: s.Store, Cluster: &cluster, Age: c.Age, Decision: d}
-	f.from = f.tip.Link
-	return nil
+	return &State{Header: h, Store: s.Store, Cluster: &cluster, Age: c.Age, Decision: d}, nil
 }
 
 // awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth,
-// because a lost cluster's last append can arrive late. If the archive also grows in the second period, awaitQuiet sets
-// f.alive, so that this Founder never restores it.
+// because a lost cluster's last append can arrive late. If the archive also grows in the second period, awaitQuiet fails.
 func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d hold.Decision, err error) {
 	for range 2 {
 		before := f.tip
@@ -256,6 +226,5 @@ func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d h
 		}
 	}
 
-	f.alive = errAlive(f.Store.Target(), f.tip.cluster)
-	return c, d, f.alive
+	return c, d, errAlive(f.Store.Target(), f.tip.cluster)
 }

@@ -12,7 +12,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-func TestEmptyNodeNeedsTheClusterID(t *testing.T) {
+func TestRestoreNeedsTheClusterID(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		other := newServer(t, s.store)
 		other.link.Down.Store(true)
@@ -24,12 +24,10 @@ func TestEmptyNodeNeedsTheClusterID(t *testing.T) {
 		s.start().populate().wantKeys(1, 3)
 		r := s.lose()
 		other.refuses("names another cluster")
-		newServer(t, s.store).refuses("--archive-restore " + s.ClusterID())
+		newServer(t, s.store).refuses("--from-archive " + s.ClusterID())
 		r.start().wantKeys(4, 4)
 		r.stop()
-		r.start().wantKeys(5, 5) // The option can stay.
-		r.stop()
-		s.replacement().refuses("--archive-restore " + r.ClusterID()) // But it works only once.
+		s.replacement().refuses("--from-archive " + r.ClusterID()) // The same command works only once.
 	})
 }
 
@@ -92,35 +90,8 @@ func TestReplacedClusterIsFenced(t *testing.T) {
 func TestRunningClusterIsNotReplaced(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.start().populate()
-		time.AfterFunc(20*time.Second, func() { s.link.Down.Store(true) }) // Not even when it pauses later.
 		s.replacement().refuses("is not lost")
-	})
-}
-
-func TestInterruptedRestore(t *testing.T) {
-	withServer(t, func(t *testing.T, s *server) {
-		s.start().populate().wantKeys(1, 1)
-		first, second := s.lose(), s.replacement()
-		first.onAppend(func(store func() error) error {
-			first.link.Down.Store(true)
-			return store()
-		})
-
-		first.refuses("connection refused")
-		calls := 0
-		second.onAppend(func(store func() error) error { // Each reply for the first copy of the snapshot is lost.
-			a, _ := archive.Inspect(t.Context(), s.store)
-			if err := store(); err != nil || a.Cluster != s.ClusterID() {
-				return err
-			}
-			calls++
-			return memstore.ErrDown
-		})
-
-		second.start().wantKeys(2, 2)
-		if v := second.next(plain); v != margin+1 || calls < 2 {
-			t.Errorf("continued at %d, after %d lost replies", v, calls)
-		}
+		s.wantKeys(1, 1)
 	})
 }
 

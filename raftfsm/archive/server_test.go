@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/logtest"
 	"seqd/raftfsm/node"
+	"seqd/raftfsm/node/storage"
 )
 
 const margin = 1000
@@ -60,8 +62,27 @@ func newServer(t *testing.T, store *memstore.Store) *server {
 	return s
 }
 
-// open starts the server, or returns what it is still waiting for after a minute.
+// create runs seqd init, or seqd restore if the options name a cluster. It returns the error and its hint.
+func (s *server) create() (reason string) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+
+	if _, err := node.Create(ctx, s.config); err != nil {
+		return err.Error() + ": " + sqlstate.From(err).Hint
+	}
+
+	return ""
+}
+
+// open starts the server, after create if it is empty. It returns the reason for a failure, or what the server is still
+// waiting for after a minute.
 func (s *server) open() (reason string) {
+	if !storage.HoldsCluster(s.config.DataDir) {
+		if reason := s.create(); reason != "" {
+			return reason
+		}
+	}
+
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 
@@ -99,10 +120,11 @@ func (s *server) stop() {
 	}
 }
 
-// clone returns a server with a copy of the data directory.
+// clone returns a server with a snapshot of the disk, which only the archive can tell from the original.
 func (s *server) clone() *server {
 	c := newServer(s.t, s.store)
 	s.must(os.CopyFS(c.config.DataDir, os.DirFS(s.config.DataDir)))
+	s.must(os.Remove(filepath.Join(c.config.DataDir, "original")))
 	return c
 }
 
