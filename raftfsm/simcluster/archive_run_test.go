@@ -33,7 +33,7 @@ type generation struct {
 	parent   *archiveRun
 	number   int
 	created  time.Duration
-	restore  string // The value of --archive-restore.
+	restore  string // The value of --from-archive.
 	restored bool   // The cluster has started from the archive.
 	copied   bool   // The cluster has started from copies of another cluster's disks.
 	executed *executed

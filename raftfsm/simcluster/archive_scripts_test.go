@@ -28,7 +28,7 @@ func (g *generation) cutOff() (end func()) {
 	return sync.OnceFunc(g.parent.store.disturb(what, 100, func(m *member) bool { return m.c == g.cluster }))
 }
 
-// successor returns an empty cluster with --archive-restore. Its clients are running, but its nodes are not.
+// successor returns an empty cluster that will restore the archive. Its clients are running, but its nodes are not.
 func (g *generation) successor() *generation {
 	g.outdated.Store(true)
 	next := g.parent.newGeneration()
@@ -144,7 +144,7 @@ func attachUnderLoad(g *generation) *generation {
 	return g.loseAndRestore()
 }
 
-// crashDuringRestore kills the founder after one of its appends, and starts it again with the same flags.
+// crashDuringRestore kills the founder after one of its appends, and repeats the command with the same flags.
 func crashDuringRestore(g *generation) *generation {
 	g.lose()
 	g = g.successor()
@@ -189,7 +189,7 @@ func crashDuringRestore(g *generation) *generation {
 	return g.startRestored()
 }
 
-// restoreTwice starts two clusters with the same --archive-restore. Exactly one of them must serve.
+// restoreTwice runs two restores with the same --from-archive. Exactly one of them must serve.
 func restoreTwice(g *generation) *generation {
 	g.lose()
 	r, a, b := g.parent, g.successor(), g.successor()

@@ -35,6 +35,7 @@ type cluster struct {
 	redefines         int           // Additional redefine requests per 100 requests.
 	workload          []*seq        // The sequences that are created at the start.
 	verbose           bool
+	upgraded          bool // The cluster must begin with createAsBefore.
 	locksHold         bool // No fault in this run can cause a lock to be lost.
 	rows              int  // Percentage of requests that operate on rows.
 	lingers           bool // See lingering.
@@ -216,6 +217,20 @@ func workload() []*seq {
 func (c *cluster) assemble() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
+	switch rng := c.random(); {
+	case c.archive != nil: // A simulated disk cannot remember an unfinished cluster in the archive.
+	case c.upgraded || rng.IntN(4) == 0:
+		if err := c.members[0].createAsBefore(); err != nil {
+			c.fail("the cluster could not be created: %v", err)
+		}
+	case rng.IntN(2) == 0:
+		l := c.members[0].start()
+		time.Sleep(time.Duration(rng.Int64N(int64(3 * l.disk.latency)))) // A creation has three writes.
+		c.note("crash %s during the creation", l.m.name)
+		l.crash(false)
+	}
+
 	if c.past == noPast {
 		return c.startMembers(ctx, c.members) && c.createObjects(ctx)
 	}

@@ -441,13 +441,9 @@ func (s *sink) Close() error {
 	s.done = true
 	s.meta.Size = int64(len(s.data))
 
-	s.disk.mu.Lock()
-	written := s.disk.written
-	s.disk.mu.Unlock()
-
 	return s.disk.write(func(i *image) {
 		s.disk.checkImage(i, func(w *watcher, i *image) { w.snapshots(i, s.meta) })
-		written(&s.snapshot)
+		s.disk.written(&s.snapshot)
 		i.snapshots = append([]*snapshot{&s.snapshot}, i.snapshots...)
 		i.snapshots = i.snapshots[:min(2, len(i.snapshots))]
 	})

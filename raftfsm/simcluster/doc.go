@@ -10,6 +10,7 @@
 //   - slow links, packet loss and connection resets
 //   - a process pause that outlasts the leader lease. In one variant, called a zombie, only Raft is frozen and the
 //     node's sessions keep allocating values from memory. This models a pause at the worst possible moment.
+//   - a crash during the creation of the cluster
 //   - disks that hang, fill up or fail
 //   - process and machine crashes, including all nodes at once
 //   - clean shutdowns, leadership transfers and snapshots

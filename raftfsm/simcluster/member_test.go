@@ -17,6 +17,7 @@ import (
 	"seqd/raftfsm/internal/sabotage"
 	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/node"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
@@ -169,10 +170,51 @@ func (m *member) start(join ...string) *process {
 	return l
 }
 
-// run opens the node, and closes it when the process ends.
+// createAsBefore writes a cluster to a stopped member's disk as releases before 2.0.0 did. It has no snapshot, so its
+// log begins at entry 1.
+func (m *member) createAsBefore() error {
+	d := newDisk(m.c.random(), m.image, m.c.rules)
+	d.gate = new(gate)
+	d.changed = func(*image) {}
+
+	store, err := storage.OpenSimulated(d, storage.Config{Node: m.name})
+	if err != nil {
+		return err
+	}
+	log, err := store.Log()
+	if err != nil {
+		return err
+	}
+
+	self := raft.Server{ID: raft.ServerID(m.name), Address: raft.ServerAddress(m.addr)}
+	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
+	return errors.Join(
+		storage.SetTerm(log.Stable, 1),
+		log.Entries.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: members}),
+		d.SetIdentity(seams.Identity{Cluster: store.Identity.Cluster, Node: m.name}),
+		store.Close())
+}
+
+// create runs seqd init or seqd restore on an empty disk. Like an operator, it repeats the command after a failure.
+func (l *process) create(c node.Config) {
+	for l.disk.Identity() == (seams.Identity{}) && l.ctx.Err() == nil {
+		l.disk.set(func(d *disk) { d.image = newImage() }) // The command removes the files of an earlier attempt.
+		if _, err := node.Create(l.ctx, c); err != nil {
+			l.m.c.note("%s fails to create the cluster: %v", l.m.name, err)
+			_ = sleep(l.ctx, 200*time.Millisecond) // The loop checks the context.
+		}
+	}
+}
+
+// run opens the node, and closes it when the process ends. A member that has nowhere to join first creates the cluster.
 func (l *process) run(c node.Config) {
 	defer close(l.gone)
 
+	if len(c.Join) == 0 {
+		l.create(c)
+	}
+
+	c.Archive.Restore = "" // Only the command has this option.
 	n, err := node.Open(l.ctx, c)
 	if err == nil {
 		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial})}

@@ -257,6 +257,7 @@ func TestLateEntries(t *testing.T) {
 	adjust := func(c *cluster) {
 		rejoining(c)
 		c.setPast(noPast)
+		c.upgraded = true
 		c.snapshotThreshold = 1 << 30
 		c.trailingLogs = 2
 	}

@@ -33,6 +33,7 @@ func (c *cluster) setPast(p past) {
 
 	switch p {
 	case byLog:
+		c.upgraded = true
 		c.trailingLogs = never
 	case byOldSnapshot:
 		c.snapshotThreshold = never
