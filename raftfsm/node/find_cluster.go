@@ -163,7 +163,8 @@ func (n *Node) isChoosing() bool {
 
 // errChoosingCluster rejects a request while this node has not decided to keep its own cluster.
 var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow,
-	"this node is the only member of its cluster, and is still looking for the nodes in its --join list")
+	"the cluster's only member is still looking for the nodes in its --join list").
+	WithHint("Start those nodes. If they are running, follow the advice in that member's server log.")
 
 // onlyMember is the seeker for a node whose Raft runs a cluster of one node.
 type onlyMember struct{ n *Node }
