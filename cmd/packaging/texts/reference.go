@@ -121,6 +121,9 @@ func referenceSection(b *strings.Builder, c, base config.Command) {
 	}
 
 	if shared != nil {
+		if group == "" && c.Flags[0].Group != "" { // No heading has begun the list.
+			b.WriteString("\n")
+		}
 		fmt.Fprintf(b, "- %s: As for [seqd %s](#seqd-%[2]s).\n", strings.Join(shared, ", "), base.Name)
 	}
 
@@ -132,7 +135,7 @@ func referenceSection(b *strings.Builder, c, base config.Command) {
 // code matches the parts of a help text that are typed literally: flags, environment variables, seqd
 // commands, label words, paths and wildcard addresses.
 var code = regexp.MustCompile(
-	`--[a-z][a-z-]*(=\w+)?|(SEQD|seqd)_\w+|seqd (cluster status|doctor|feed)\b|audit=blocks|` +
+	`--[a-z][a-z-]*(=\w+)?|(SEQD|seqd)_\w+|seqd (cluster status|doctor|feed|init|restore)\b|audit=blocks|` +
 		`\B[~.]?/[\w./-]*\w|[\w.]*\*\w*|pg=[^"]*`)
 
 // markdown converts a help text to Markdown.

@@ -72,7 +72,9 @@ func describe(node *kong.Node, name string) Command {
 	c.Flags = describeFlags(node.Flags)
 	if node.Parent != nil {
 		if _, isInit := structOf(node).(*Init); isInit { // Its details refer to the server for the other flags.
-			c.Flags = slices.DeleteFunc(c.Flags, func(f Flag) bool { return f.Group != "New cluster:" && f.Name != "data-dir" })
+			c.Flags = slices.DeleteFunc(c.Flags, func(f Flag) bool {
+				return f.Group != "New cluster:" && !slices.Contains([]string{"data-dir", "node-id", "archive"}, f.Name)
+			})
 		}
 	}
 	for _, child := range node.Children {

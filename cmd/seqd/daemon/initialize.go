@@ -112,7 +112,7 @@ func (i *initialization) reportSkipped(a *access) {
 		return
 	}
 
-	logger.Info("skipping initialization, because the cluster already exists")
+	logger.Info("skipping initialization, which seqd init does once for a new cluster")
 	if a.member.forward.AwaitInitialSync(a.member.closing) != nil {
 		return
 	}
