@@ -1,3 +1,3 @@
-// Package initdb tests the initialization of a new cluster: --password-file, --superuser, --database,
-// --locale and --init.
+// Package initdb tests how a data directory gets a cluster: seqd init with its flags, the server that waits for it, and
+// the mistakes and copies that must not lead to a second cluster.
 package initdb

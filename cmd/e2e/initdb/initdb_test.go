@@ -1,127 +1,17 @@
 package initdb
 
 import (
-	"bytes"
-	"compress/gzip"
-	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/cmd/seqd/tools/proc"
 )
-
-func TestMain(m *testing.M) { seqdserver.Main(m) }
-
-const password = "it's a Secret"
-
-// files creates a directory with the given files, and returns its path. It compresses files whose names end in .gz.
-func files(t *testing.T, contents map[string]string) string {
-	t.Helper()
-
-	dir := t.TempDir()
-	for name, text := range contents {
-		content := bytes.NewBufferString(text)
-		if strings.HasSuffix(name, ".gz") {
-			content.Reset()
-			z := gzip.NewWriter(content)
-			_, err := z.Write([]byte(text))
-			must.OK(t, errors.Join(err, z.Close()))
-		}
-		must.OK(t, os.WriteFile(filepath.Join(dir, name), content.Bytes(), 0o600))
-	}
-
-	return dir
-}
-
-// server is a seqd process that may not be ready yet.
-type server struct {
-	*proc.Process
-	t    *testing.T
-	addr string
-	mu   sync.Mutex
-	log  strings.Builder
-}
-
-// start starts a server. If secret is not empty, it is the value of SEQD_PASSWORD.
-func start(t *testing.T, secret string, args ...string) *server {
-	t.Helper()
-
-	s := &server{t: t, addr: ports.AddrForTest(t)}
-	cmd := seqdserver.Cmd(context.Background(), args...)
-	cmd.Env = append(cmd.Env, "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr,
-		"SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
-	var err error
-
-	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.log.WriteString(line + "\n")
-	})
-
-	must.OK(t, err)
-	t.Cleanup(func() { _ = s.Stop(syscall.SIGKILL, seqdserver.StopTimeout) })
-	return s
-}
-
-func (s *server) logged(text string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return strings.Contains(s.log.String(), text)
-}
-
-// await waits until the server has logged text.
-func (s *server) await(text string) *server {
-	s.t.Helper()
-	for range seqdserver.Attempts() {
-		if s.logged(text) {
-			return s
-		}
-	}
-
-	s.t.Fatalf("the server did not log %q:\n%s", text, s.Tail())
-	return nil
-}
-
-// query returns the first value that sql returns, or the SQLSTATE of the error.
-func (s *server) query(options, secret, sql string) string {
-	s.t.Helper()
-	host, port, _ := strings.Cut(s.addr, ":")
-	dsn := fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable %s", host, port, options)
-
-	var rows sqltest.Rows
-	conn, err := sqltest.TryConnect(s.t, dsn, func(config *pgx.ConnConfig) { config.Password = secret })
-	if err == nil {
-		defer conn.Close()
-		rows, err = conn.TryRows(sql)
-	}
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return e.Code
-	}
-
-	must.OK(s.t, err)
-	return rows[0][0]
-}
-
-func (s *server) expect(options, secret, sql, want string) {
-	s.t.Helper()
-	if got := s.query(options, secret, sql); got != want {
-		s.t.Errorf("%s: %s: got %q, want %q\n%s", options, sql, got, want, s.Tail())
-	}
-}
 
 func TestInitializesOnce(t *testing.T) {
 	t.Parallel()
@@ -139,7 +29,8 @@ func TestInitializesOnce(t *testing.T) {
 		"--database", "ids", "--init", scripts,
 		"--set", "log_statement=all", "--set", "timezone=Asia/Tokyo"}
 	const app = "user=App dbname=ids"
-	s := start(t, "", args...).await("ready:").await("ignoring file")
+	created := initialize(t, "", args...).await("ignoring file")
+	s := start(t, "", args...).await("ready:")
 	s.expect(app, "", "select 1", "28P01")
 	s.expect(app, "wrong", "select 1", "28P01")
 	s.expect(app, password, "select nextval('t_id_seq')", "3")
@@ -148,8 +39,8 @@ func TestInitializesOnce(t *testing.T) {
 	s.expect("user=App dbname='other db'", password, "select nextval('s')", "7")
 	s.expect("user=joe", "j", "select current_setting('timezone') || current_setting('log_statement')", "Asia/Tokyoall")
 
-	if s.logged("Secret") || s.logged("SCRAM-SHA-256$") {
-		t.Errorf("the log contains the password or its verifier:\n%s", s.Tail())
+	if log := created.Tail() + s.Tail(); strings.Contains(log, "Secret") || strings.Contains(log, "SCRAM-SHA-256$") {
+		t.Errorf("the output contains the password or its verifier:\n%s", log)
 	}
 
 	must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
@@ -175,22 +66,26 @@ func TestFailureKeepsNothing(t *testing.T) {
 		{"2.sql", `\ir 2.sql`, "nested more than"},
 		{"2.sh", "true", "2.sh: this type of initialization script is not supported"},
 	} {
-		s := start(t, "old", "--data-dir", data, "--init", files(t, map[string]string{"1.sql": first, c.name: c.text}))
+		scripts := files(t, map[string]string{"1.sql": first, c.name: c.text})
+		s := start(t, "old", "init", "--data-dir", data, "--init", scripts)
 		must.OK(t, s.Wait(seqdserver.StopTimeout))
-		if s.ExitCode() != 1 || !s.logged(c.message) || s.logged("ready:") || s.logged("level=ERROR") {
+		if s.ExitCode() != 1 || !s.logged(c.message) || !s.logged("run seqd init again") || s.logged("level=ERROR") {
 			t.Errorf("%q: exit status %d, want 1 and %q:\n%s", c.text, s.ExitCode(), c.message, s.Tail())
 		}
 	}
 
-	slow := files(t, map[string]string{"1.sql": first, "2.sql": "select pg_sleep(600)"})
-	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		s := start(t, "old", "--data-dir", data, "--init", slow).await("2.sql")
-		s.expect("", "old", "select 1", "57P03")
-		must.OK(t, s.Stop(sig, seqdserver.StopTimeout))
-	}
+	s := startNew(t, password, "--data-dir", data, "--init", files(t, map[string]string{"1.sql": first}))
+	s.await("ready:").expect("", password, "select nextval('s')", "2")
+}
 
-	s := start(t, password, "--data-dir", data, "--init", filepath.Join(slow, "1.sql")).await("ready:")
-	s.expect("", password, "select nextval('s')", "2")
+// TestEphemeralServerRunsScripts checks that clients are rejected until the scripts have finished.
+func TestEphemeralServerRunsScripts(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
+	t.Parallel()
+
+	slow := files(t, map[string]string{"1.sql": "select pg_sleep(600)"})
+	start(t, "", "--ephemeral", "--init", slow).await("1.sql").neverServed().stop()
+	start(t, "", "--ephemeral", "--init", orders(t)).await("ready:").expect("", "", nextOrder, "1")
 }
 
 // TestPasswordOnExistingCluster checks that a password closes a cluster that was created without one, and that its
@@ -199,7 +94,7 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 	t.Parallel()
 
 	data := ports.SocketDir(t)
-	must.OK(t, start(t, "", "--data-dir", data).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, startNew(t, "", "--data-dir", data).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	dir := files(t, map[string]string{"1.sql": "create sequence s", "hba": "host all all all trust"})
 	s := start(t, password, "--data-dir", data, "--socket-dir", data, "--init", dir).await("ready:")
 	s.await("the configured password is not the superuser's password")
@@ -235,14 +130,17 @@ func TestClusterInitializesOnce(t *testing.T) {
 			storage = "--ephemeral"
 		}
 		nodes = append(nodes, start(t, password, storage, "--node-id", fmt.Sprint("n", i), "--cluster-listen", addr,
-			"--join", strings.Join(peers, ","), "--bootstrap-expect", "3", "--init", scripts))
+			"--join", strings.Join(peers, ","), "--init", scripts))
 	}
+
+	paste(t, commandAfter(t, nodes[0].remedy("first start"), "on one node only: ")).
+		exits(0, "running initialization script", "do not run seqd init on them")
 
 	for i, s := range nodes {
 		s.await("ready:").expect("", password, "select nextval('t_id_seq')", fmt.Sprint(i+2))
 		s.expect("", "", "select 1", "28P01")
-		if ran := s.logged("running initialization script"); ran != (i == 0) {
-			t.Errorf("node %d ran the script: %v; want only node 0 to run it", i, ran)
+		if s.logged("running initialization script") {
+			t.Errorf("node %d ran the script again", i)
 		}
 	}
 
@@ -307,10 +205,9 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	}
 
 	unused := t.TempDir()
-	must.OK(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM,
-		seqdserver.StopTimeout))
+	startNew(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").stop()
 	node(0, unused).await("not ready yet")
-	await("unavailable: the node is waiting", "health")
+	await("unavailable: this node is the only member of its cluster, and is waiting", "health")
 
 	node(1, t.TempDir())
 	last := node(2, t.TempDir()).await("ready:")

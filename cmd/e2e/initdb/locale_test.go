@@ -16,12 +16,12 @@ const (
 	localeDiffers = "the configured locale is not the cluster's locale"
 )
 
-// TestLocale checks that the first complete start decides the locale of all databases.
+// TestLocale checks that the first successful seqd init decides the locale of all databases.
 func TestLocale(t *testing.T) {
 	t.Parallel()
 
 	data := filepath.Join(t.TempDir(), "data")
-	s := start(t, "", "--data-dir", data, "--locale", "english")
+	s := start(t, "", "init", "--data-dir", data, "--locale", "english")
 	must.OK(t, s.Wait(seqdserver.StopTimeout))
 
 	if _, err := os.Stat(data); err == nil || s.ExitCode() != 2 || !s.logged("invalid locale name") {
@@ -33,14 +33,16 @@ func TestLocale(t *testing.T) {
 		"1.sql":    "create table t as select upper('é') v; create database a; create database b template template0;",
 	})
 
-	s = start(t, "", "--data-dir", data, "--locale", "C.UTF-8", "--init", scripts+"/slow.sql").await("slow.sql")
-	must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
+	s = start(t, "", "init", "--data-dir", data, "--locale", "C.UTF-8", "--init", scripts+"/slow.sql")
+	s.await("slow.sql").kill()
 
-	s = start(t, "", "--data-dir", data, "--locale", "en_US.utf8", "--image-locale", "C",
-		"--database", "app", "--init", scripts+"/1.sql").await("ready:")
+	args := []string{"--data-dir", data, "--locale", "en_US.utf8", "--image-locale", "C",
+		"--database", "app", "--init", scripts + "/1.sql"}
+	created := initialize(t, "", args...)
+	s = start(t, "", args...).await("ready:")
 	s.expect("dbname=app", "", "select v || lower(v) from t", "Éé")
-	if s.logged("level=WARN") || !s.logged("sorted by code point") {
-		t.Errorf("want a message about the sort order, and no warning:\n%s", s.Tail())
+	if s.logged("level=WARN") || created.logged("level=WARN") || !created.logged("sorted by code point") {
+		t.Errorf("want a message about the sort order, and no warning:\n%s\n%s", created.Tail(), s.Tail())
 	}
 
 	for flag, warns := range map[string]bool{
@@ -61,11 +63,12 @@ func TestLocale(t *testing.T) {
 func TestLocaleOfJoiningNode(t *testing.T) {
 	t.Parallel()
 
-	addr := ports.AddrForTest(t)
-	data := t.TempDir()
+	addr, own := ports.AddrForTest(t), ports.AddrForTest(t)
 	start(t, "", "--ephemeral", "--node-id=n0", "--cluster-listen", addr, "--image-locale=C.UTF-8").await("ready:")
-	args := []string{"--data-dir", data, "--node-id=n1", "--locale=en_US.UTF-8"}
-	must.OK(t, start(t, "", args...).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
-	s := start(t, "", append(args, "--join", addr, "--non-voter")...).await("ready:").await(localeDiffers)
-	s.expect("", "", locales, "C.UTF-8 C.UTF-8")
+	args := []string{"--data-dir", t.TempDir(), "--node-id=n1", "--locale=en_US.UTF-8"}
+	startNew(t, "", args...).await("ready:").stop()
+
+	s := start(t, "", append(args, "--cluster-listen", own)...).await("ready:")
+	seqdserver.RunForTest(t, "cluster", "join", addr, "--node", own, "--non-voter")
+	s.await(localeDiffers).expect("", "", locales, "C.UTF-8 C.UTF-8")
 }
