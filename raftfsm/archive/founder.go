@@ -77,8 +77,8 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 	return c, d, nil
 }
 
-// isUnfinished reports whether c holds only what an interrupted creation of this cluster has written. Such a cluster has
-// never served, because a leader first appends a record with its own mark.
+// isUnfinished reports whether c holds only what an interrupted creation of this cluster has written. Such a cluster
+// has never served, because a leader first appends a record with its own mark.
 func (f *Founder) isUnfinished(c candidate) bool {
 	return f.Unfinished == f.cluster && c.cluster == f.cluster && c.mark == c.archive && c.stage != closed
 }
@@ -212,7 +212,7 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 }
 
 // awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth,
-// because a lost cluster's last append can arrive late. If the archive also grows in the second period, awaitQuiet fails.
+// because a lost cluster's last append can arrive late. If the archive also grows in the second period, it fails.
 func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d hold.Decision, err error) {
 	for range 2 {
 		before := f.tip

@@ -39,10 +39,10 @@ func (d *Dir) isBlank(c *contents) bool {
 	r, err := (&Stopped{Identity: d.identity, dir: d, found: c}).Replay(fsm)
 	_, store, cluster := fsm.State()
 
-	// Only a cluster with several voters logs a leader lease.
-	alone := len(r.Members.Servers) == 1 && string(r.Members.Servers[0].ID) == d.identity.Node && fsm.Lease().Holder == ""
+	onlyMember := len(r.Members.Servers) == 1 && string(r.Members.Servers[0].ID) == d.identity.Node
+	hadOthers := fsm.Lease().Holder != "" // Only a cluster with several voters logs a leader lease.
 	archived := cluster.Archive.Attached() || cluster.Archive.Restored != 0
-	return err == nil && alone && !archived && Pristine(store)
+	return err == nil && onlyMember && !hadOthers && !archived && Pristine(store)
 }
 
 // holdsBlank is isBlank for a directory that has not been verified. A damaged directory is not blank.

@@ -107,7 +107,7 @@ func TestUsedClusterIsNotBlank(t *testing.T) {
 	}
 
 	blank := filepath.Join(all, "blank")
-	recovery := beforeRecovery(survivorOf(t, blank).Cluster)
+	recovery := beforeRecovery(identityOf(t, blank).Cluster)
 	for _, note := range []string{ChecklistFile, recovery, joiningFile, differenceFile, verdictFile, lostCommitFile} {
 		t.Run(strings.Split(note, "-")[0], func(t *testing.T) {
 			dir := copyDataDir(t, blank)
@@ -142,7 +142,19 @@ func TestUsedClusterIsNotBlank(t *testing.T) {
 	})
 }
 
-func survivorOf(t *testing.T, dir string) Identity {
+// Release 1.1.0 rewrites the identity file without Identity.Initialized.
+func TestInitializedClusterSurvivesOlderRelease(t *testing.T) {
+	dir := t.TempDir()
+	must.OK(t, initialize(dir))
+	id := identityOf(t, dir)
+	id.Initialized = false
+	must.OK(t, (&Dir{path: dir}).writeIdentity(id))
+
+	wantNoCreation(t, dir)
+	wantStart(t, dir)
+}
+
+func identityOf(t *testing.T, dir string) Identity {
 	s, err := OpenStopped(dir)
 	must.OK(t, err)
 	s.Close()
@@ -158,7 +170,7 @@ func TestClusterWithArchiveIsNotBlank(t *testing.T) {
 		{attachment.State{Phase: attachment.Attached, ID: "archive"}, nil},
 		{attachment.State{Phase: attachment.Detached, ID: "archive", Restored: 1}, nil},
 	} {
-		// Release 1.1.0 wrote the same directory, but did not know Identity.Initialized.
+		// Release 1.1.0 wrote the same directory, but without Identity.Initialized and originalFile.
 		dir := t.TempDir()
 		creation, err := Begin(dir, "a")
 		must.OK(t, err)
@@ -166,6 +178,7 @@ func TestClusterWithArchiveIsNotBlank(t *testing.T) {
 		seed.Cluster.Archive = c.archive
 		must.OK(t, errors.Join(creation.Finish(seed), creation.dir.writeIdentity(creation.Identity)))
 		creation.Close()
+		must.OK(t, os.Remove(filepath.Join(dir, originalFile)))
 
 		if err := openAndClose(dir); !errors.Is(err, c.want) {
 			t.Errorf("with %+v, Open returned %v, want %v", c.archive, err, c.want)

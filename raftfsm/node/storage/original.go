@@ -30,11 +30,12 @@ func (d *Dir) recordedBirth() (birth string, isOwn bool) {
 	return strings.CutPrefix(strings.TrimSuffix(string(text), "\n"), d.originalPrefix())
 }
 
-// isCopy reports whether the directory is known to be a copy.
+// isCopy reports whether the directory is known to be a copy. That needs both times, because another kernel or
+// container runtime may reveal the time of the same file.
 func (d *Dir) isCopy() bool {
 	recorded, isOwn := d.recordedBirth()
 	actual := birthTime(d.file(originalFile))
-	return isOwn && actual != "" && recorded != actual
+	return isOwn && recorded != "" && actual != "" && recorded != actual
 }
 
 // errCopy lists the ways to continue. The one that can repeat values comes last.
