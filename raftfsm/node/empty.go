@@ -147,15 +147,23 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 
 // readArchive adds what the archive says to the facts.
 func (e *emptyNode) readArchive(ctx context.Context, f *founding.Facts) {
-	joinable := false
+	var joinable *peer.Status
 	for i, p := range f.Peers {
 		if s := p.Status; p.Silent == nil && s.Leader != "" {
-			check := func() error { return e.founder.CheckJoin(ctx, s.ClusterID, s.Archive != nil) }
-			f.Peers[i].Unrelated = e.archived.get(s.ClusterID, check)
-			joinable = joinable || f.Peers[i].Unrelated == nil
+			f.Peers[i].Unrelated = e.checkJoin(ctx, s.ClusterID, s.Archive != nil)
+			if f.Peers[i].Unrelated == nil {
+				joinable = &s
+			}
 		}
 	}
-	if joinable { // An outage of the archive must not delay the join.
+
+	switch {
+	case joinable == nil:
+	case !joinable.Unused: // An outage of the archive must not delay the join.
+		return
+	case e.checkJoin(ctx, joinable.ClusterID, false) == nil:
+		// The archive is unused, or belongs to that cluster, whose first node may be waiting for this result.
+		e.publishArchive("")
 		return
 	}
 
@@ -165,6 +173,13 @@ func (e *emptyNode) readArchive(ctx context.Context, f *founding.Facts) {
 	} else {
 		e.publishArchive(sqlstate.From(f.Own.Archived).Message)
 	}
+}
+
+// checkJoin is Founder.CheckJoin with a cache.
+func (e *emptyNode) checkJoin(ctx context.Context, cluster string, hasArchive bool) error {
+	return e.archived.get(fmt.Sprint(cluster, hasArchive), func() error {
+		return e.founder.CheckJoin(ctx, cluster, hasArchive)
+	})
 }
 
 func (e *emptyNode) join(ctx context.Context, addr string) (rejection, err error) {
@@ -188,10 +203,12 @@ func (e *emptyNode) join(ctx context.Context, addr string) (rejection, err error
 	n.identity.Founded = reply.Founded
 	n.startup.joining = true
 	n.startup.joinTerm = reply.Term
-	n.publishIdentity()
 
+	// Once the identity is published, a call can record a new claim, which must not be forgotten.
 	n.forgetCaller()
-	return nil, n.store.Dir.RemoveClaim()
+	err = n.store.Dir.RemoveClaim()
+	n.publishIdentity()
+	return nil, err
 }
 
 // request asks the leader, through the node at addr, to add this node.
