@@ -46,6 +46,9 @@ func (n *Node) findCluster(ctx context.Context, s seeker) error {
 		if err != nil {
 			return err
 		}
+		if ctx.Err() != nil { // In an interrupted survey, every other node appears to be down.
+			return wait.interrupted(ctx)
+		}
 
 		d := founding.Decide(facts)
 		switch d.Action {
@@ -60,6 +63,9 @@ func (n *Node) findCluster(ctx context.Context, s seeker) error {
 				if rejection == nil {
 					return err
 				}
+				if ctx.Err() != nil {
+					return wait.interrupted(ctx)
+				}
 				rejections = errors.Join(rejections, rejection)
 			}
 			d = rejected(d, rejections)
@@ -73,7 +79,7 @@ func (n *Node) findCluster(ctx context.Context, s seeker) error {
 			pause = surveyPauseMin
 		}
 		if !rest(ctx, pause, s.changed) {
-			return fmt.Errorf("%v: %w", d, errors.Join(context.Cause(ctx), d.Cause))
+			return wait.interrupted(ctx)
 		}
 	}
 }
@@ -143,6 +149,9 @@ func (n *Node) survey(ctx context.Context, kind founding.Kind, addrs []string) (
 	for i, addr := range addrs {
 		asking.Go(func() {
 			status, err := anonymous.Admin(addr).StatusBrief(ctx)
+			if err != nil {
+				err = fmt.Errorf("%s: %w", addr, err)
+			}
 			f.Peers[i] = founding.Peer{Addr: addr, Status: status, Silent: err}
 		})
 	}

@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -46,6 +48,12 @@ func (n *Node) beginWait() *startupWait {
 }
 
 func (w *startupWait) update(d founding.Decision) { w.latest.Store(&d) }
+
+// interrupted returns the error for a wait that ctx has ended.
+func (w *startupWait) interrupted(ctx context.Context) error {
+	d := w.latest.Load()
+	return fmt.Errorf("%v: %w", d, errors.Join(context.Cause(ctx), d.Cause))
+}
 
 // reportWait logs the state of a wait until over is closed.
 func (n *Node) reportWait(w *startupWait, over <-chan struct{}) {
