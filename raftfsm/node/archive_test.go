@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -199,54 +197,29 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 		n := x.leader().node.Load()
 		id := create(t, n, "a", nil)
 		last := next(t, n.Sequence(id))
-		logs := map[*testNode]*logBuffer{}
-
-		empty := func(m *testNode) {
-			m.stop(false)
-			logs[m] = &logBuffer{}
-			m.config.DataDir, m.config.Logger, m.config.BootstrapExpect = t.TempDir(), logs[m].logger(), 3
-			m.config.Join = []string{x.nodes[0].addr, x.nodes[1].addr, x.nodes[2].addr}
-			m.listen()
-		}
+		x.sameFlags()
 
 		one := x.leader()
-		empty(one)
+		one.empty()
 		x.setDown(true, one)
 		one.start() // Joining does not need the archive.
 		x.setDown(false, one)
 
-		for _, m := range x.nodes {
-			empty(m)
-		}
+		// C calls A before it loses its data too. That must not prevent the restore.
+		a, b, c := x.nodes[0], x.nodes[1], x.nodes[2]
+		a.empty()
+		b.empty()
+		a.staysStopped("belongs to cluster " + n.ClusterID())
+		c.empty()
+		wantError(t, a.tryInit(), "it was called by")
+		x.wantWaiting("--from-archive "+n.ClusterID(), x.nodes...)
 
-		var all sync.WaitGroup
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
+		wait := x.openAll(x.nodes...)
+		time.Sleep(5 * time.Second)
+		must(t, a.restoreArchive(n.ClusterID()))
+		wait()
 
-		for _, m := range x.nodes {
-			all.Go(func() {
-				opened, err := Open(ctx, m.config)
-				if err == nil {
-					kill(t, opened)
-				}
-				if err == nil || !strings.Contains(logs[m].String(), "--archive-restore "+n.ClusterID()) {
-					t.Errorf("%s: %v\n%s", m.name, err, logs[m])
-				}
-			})
-		}
-
-		all.Wait()
-		if t.Failed() {
-			return
-		}
-
-		for _, m := range x.nodes {
-			m.config.Archive.Restore = n.ClusterID()
-			m.config.Claim = &Claim{by: "a node that was emptied later"}
-			all.Go(m.start)
-		}
-
-		all.Wait()
+		x.voters(3)
 		if v := next(t, x.leader().node.Load().Sequence(id)); v <= last {
 			t.Errorf("the restored sequence continues at %d", v)
 		}
@@ -255,27 +228,14 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 
 func TestArchiveRestoreNamesNodeWithData(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
-		kept := x.nodes[0]
-		m := x.nodes[1]
-		m.stop(false)
+		kept, m := x.nodes[0], x.nodes[1]
+		m.empty()
 		x.nodes[2].stop(false)
 		time.Sleep(5 * time.Second)
-		m.config.DataDir = t.TempDir()
+
 		m.config.Join = []string{kept.addr, m.addr}
-		m.config.BootstrapExpect = 2
-		m.config.Archive.Restore = kept.node.Load().ClusterID()
-		m.listen()
-		defer m.config.Peer.Close()
-
-		log := &logBuffer{}
-		m.config.Logger = log.logger()
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		defer cancel()
-
-		_, err := Open(ctx, m.config)
-		if err == nil || !strings.Contains(log.String(), kept.addr+" still has the data") {
-			t.Errorf("%v\n%s", err, log)
-		}
+		must(t, m.restoreArchive(kept.node.Load().ClusterID()))
+		x.wantWaiting("the old cluster may still be running at "+kept.addr, m)
 	})
 }
 
@@ -283,9 +243,9 @@ func TestArchiveFencesServingCluster(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		x.setDown(true, x.nodes...)
 		open(t, Config{
-			Ephemeral: true,
-			Seams:     x.config.Seams,
-			Archive:   archive.Options{Store: x.store, Restore: x.running()[0].ClusterID()},
+			DataDir: t.TempDir(),
+			Seams:   x.config.Seams,
+			Archive: archive.Options{Store: x.store, Restore: x.running()[0].ClusterID()},
 		})
 		x.setDown(false, x.nodes...)
 		time.Sleep(3 * time.Second)
@@ -310,8 +270,7 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 
 			for _, m := range restarted {
-				copies[m] = t.TempDir()
-				must(t, os.CopyFS(copies[m], os.DirFS(m.config.DataDir)))
+				copies[m] = m.snapshotDisk()
 			}
 
 			time.Sleep(5 * time.Second)
@@ -343,12 +302,9 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 func TestArchiveOutageWithRevertedLeader(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "A"))
-		reverted, copies := x.nodes[:2], []string{t.TempDir(), t.TempDir()}
 		time.Sleep(100 * time.Millisecond)
-
-		for i, m := range reverted {
-			must(t, os.CopyFS(copies[i], os.DirFS(m.config.DataDir)))
-		}
+		reverted := x.nodes[:2]
+		copies := []string{reverted[0].snapshotDisk(), reverted[1].snapshotDisk()}
 
 		time.Sleep(20 * time.Second)
 		x.setDown(true, x.nodes...)

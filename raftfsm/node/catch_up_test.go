@@ -298,3 +298,61 @@ func TestCommandsNameTheLostQuorum(t *testing.T) {
 		}
 	})
 }
+
+// An operator may stop the first node as soon as all three are ready.
+func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		first := x.add()
+		first.start()
+		first.disk.delay.Store(int64(20 * time.Millisecond)) // Catching up is faster than the promotion.
+		second := x.add()
+		third := x.add()
+		second.config.Join = []string{first.addr}
+		third.config.Join = []string{first.addr}
+		x.openAll(second, third)()
+
+		for _, m := range []*testNode{second, third} {
+			if n := m.node.Load(); n == nil || !n.IsVoter() {
+				t.Fatalf("%s is ready, but is not a voter", m.name)
+			}
+		}
+
+		first.stop(false)
+		x.leader()
+	})
+}
+
+// interruptJoin returns a node that the cluster has added, but that stopped before it received any log entry.
+func (x *testCluster) interruptJoin() *testNode {
+	m := x.add()
+	m.config.Join = []string{x.nodes[1].addr} // A follower.
+	x.cuts.Store("A>"+m.name, true)
+	defer x.cuts.Clear()
+
+	if err := m.open(time.Second); err == nil || x.nodes[0].node.Load().addressOf(m.id()) == "" {
+		x.t.Fatalf("the join was not interrupted halfway: %v", err)
+	}
+
+	return m
+}
+
+func TestInterruptedJoinContinuesAtNewAddress(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m := x.start(3).interruptJoin()
+		m.addr = ""
+		must(t, m.open(time.Minute))
+		x.voters(4)
+	})
+}
+
+func TestInterruptedJoinEndsAfterRemoval(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m := x.start(3).interruptJoin()
+		fatal := make(chan error, 1)
+		must(t, x.nodes[0].node.Load().Admin().Remove(t.Context(), m.name))
+		m.config.Fatal = func(err error) { fatal <- err }
+		if err := m.open(time.Minute); err == nil || len(fatal) == 0 || !errors.Is(<-fatal, ErrRemoved) {
+			t.Errorf("the node did not report its removal; Open returned %v", err)
+		}
+	})
+}

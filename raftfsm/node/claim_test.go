@@ -36,15 +36,14 @@ func (m *testNode) yields() bool {
 // staysStopped checks that a node does not open, and that the error has the given text.
 func (m *testNode) staysStopped(want string) {
 	m.cluster.t.Helper()
-	if err := m.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), want) {
-		m.cluster.t.Fatalf("%s: Open returned %v, want an error with %q", m.name, err, want)
-	}
+	wantError(m.cluster.t, m.open(10*time.Second), want)
 }
 
 // startWithSameFlags starts three nodes as the manual does, and creates a sequence.
 func (x *testCluster) startWithSameFlags() (a, b, c *testNode) {
 	a, b, c = x.add(), x.add(), x.add()
 	x.sameFlags()
+	a.init()
 	x.openAll(a, b, c)()
 	x.voters(3)
 	create(x.t, x.leader().node.Load(), "s", nil)
@@ -97,7 +96,7 @@ func TestEmptiedMajorityWaits(t *testing.T) {
 		a, b, c := x.startWithSameFlags()
 		a.empty()
 		b.empty()
-		a.staysStopped("has lost the data of a cluster")
+		a.staysStopped("cannot rejoin its cluster yet")
 		c.stop(false)
 		a.config.BootstrapExpect = 2
 		wait := x.openAll(a, b)
@@ -119,8 +118,12 @@ func TestEmptiedFirstNodeYields(t *testing.T) {
 		x.start(3)
 		a, b, c := x.nodes[0], x.nodes[1], x.nodes[2]
 		a.empty()
-		a.config.ListenFirst = true
 		a.staysStopped("To rejoin that cluster, restart this node with --join")
+
+		a.empty()
+		a.init()
+		a.config.ListenFirst = true
+		a.staysStopped("runs at the address of a member of another cluster")
 
 		// Two emptied nodes form a cluster while the third is down. It has no quorum when it returns.
 		a.empty()
@@ -271,7 +274,6 @@ func TestRestoredNodeWaitsOnlyForUnknownNodes(t *testing.T) {
 		b.empty()
 		c.stop(false)
 		a.config.Join = nil
-		a.config.BootstrapExpect = 0
 		a.start()
 		create(t, a.node.Load(), "s", nil)
 		a.stop(true)
@@ -281,7 +283,7 @@ func TestRestoredNodeWaitsOnlyForUnknownNodes(t *testing.T) {
 		wait := x.openAll(b)
 		reasons := make(chan string, 10)
 		a.config.Waiting = func(why string) { reasons <- why }
-		a.staysStopped("could not find the nodes")
+		a.staysStopped("the old cluster may still be running")
 
 		if why := <-reasons; !strings.Contains(why, "the old cluster may still be running at "+c.addr+". Start") {
 			t.Errorf("the node reports %q, want the address of the node that is down", why)
@@ -313,21 +315,18 @@ func TestRemovedAddressIsNotCalled(t *testing.T) {
 	})
 }
 
-// Nodes that expect fewer nodes than they list give the others time to start.
-func TestBootstrapWaitsForSilentNodes(t *testing.T) {
+// A waiting node records a call, so that seqd init refuses even after the node and its caller have stopped.
+func TestCalledDirectoryRejectsInit(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-		a, b := x.add(), x.add()
-		x.sameFlags()
-		a.config.Join = append(a.config.Join, x.newAddress())
-		wait := x.openAll(a, b)
-		time.Sleep(silentNodeWait)
+		a := x.start(3).nodes[0]
+		a.empty()
+		a.staysStopped("it was called by")
+		x.killAll()
 
-		if len(x.running()) > 0 {
-			t.Error("the nodes formed a cluster without waiting")
-		}
-
-		wait()
-		x.voters(2)
+		record := filepath.Join(a.config.DataDir, "other-cluster")
+		wantError(t, a.tryInit(), "delete the file "+record)
+		must(t, os.Remove(record))
+		a.start()
 	})
 }
 

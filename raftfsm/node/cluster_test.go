@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -198,22 +199,84 @@ func (m *testNode) listen() {
 	m.config.Peer = port
 }
 
+// start starts a node, after createIfFirst.
 func (m *testNode) start() {
 	m.cluster.t.Helper()
+	createIfFirst(m.cluster.t, m.config)
+	if err := m.open(20 * time.Second); err != nil {
+		m.cluster.t.Fatalf("%s: %v", m.name, err)
+	}
+}
+
+// open starts a node as the server does, and returns the error. It creates no cluster.
+func (m *testNode) open(timeout time.Duration) error {
 	if m.port == nil {
 		m.listen()
 	}
 
-	ctx, cancel := context.WithTimeout(m.cluster.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(m.cluster.t.Context(), timeout)
 	defer cancel()
 
 	n, err := Open(ctx, m.config)
 	if err != nil {
-		m.cluster.t.Fatalf("%s: %v", m.name, err)
+		_ = m.port.Close()
+		m.port = nil
+		return err
 	}
 
 	m.node.Store(n)
 	m.cluster.t.Cleanup(func() { m.stop(true) })
+	return nil
+}
+
+// openAll opens nodes concurrently. The returned function waits until all of them are open.
+func (x *testCluster) openAll(nodes ...*testNode) (wait func()) {
+	var wg sync.WaitGroup
+	for _, m := range nodes {
+		if m.port == nil {
+			m.listen()
+		}
+		wg.Go(func() {
+			if err := m.open(time.Minute); err != nil {
+				x.t.Errorf("%s: %v", m.name, err)
+			}
+		})
+	}
+
+	return wg.Wait
+}
+
+// sameFlags gives every node the addresses of all nodes, as the manual does.
+func (x *testCluster) sameFlags() {
+	var addresses []string
+	for _, m := range x.nodes {
+		addresses = append(addresses, m.addr)
+	}
+
+	for _, m := range x.nodes {
+		m.config.Join = addresses
+	}
+}
+
+// tryInit does what seqd init does, and returns the error.
+func (m *testNode) tryInit() error {
+	_, err := Create(m.cluster.t.Context(), m.config)
+	return err
+}
+
+// init does what seqd init does.
+func (m *testNode) init() {
+	m.cluster.t.Helper()
+	must(m.cluster.t, m.tryInit())
+}
+
+// snapshotDisk returns a copy of the node's data directory that passes for the original, like a snapshot of its disk.
+func (m *testNode) snapshotDisk() string {
+	t := m.cluster.t
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS(m.config.DataDir)))
+	must(t, os.Remove(filepath.Join(dir, "original")))
+	return dir
 }
 
 // stop shuts a node down cleanly, or simulates a crash.

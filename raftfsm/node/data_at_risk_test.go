@@ -6,9 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/storage"
@@ -63,13 +66,34 @@ func TestDeletedDirectoriesAreReported(t *testing.T) {
 	})
 }
 
+// failingSnapshots is a state machine whose snapshots cannot be written while a flag is set.
+type failingSnapshots struct {
+	raft.ConfigurationStore
+	fails *atomic.Bool
+}
+
+func (f failingSnapshots) Snapshot() (raft.FSMSnapshot, error) {
+	if f.fails.Load() {
+		return unwritableSnapshot{}, nil
+	}
+	return f.ConfigurationStore.Snapshot()
+}
+
+type unwritableSnapshot struct{}
+
+func (unwritableSnapshot) Persist(raft.SnapshotSink) error { return errors.New("I/O error") }
+
+func (unwritableSnapshot) Release() {}
+
 func TestFailingSnapshotsAreReportedWithinAMinute(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-		m := x.start(1).leader()
-		n := m.node.Load()
-		path := filepath.Join(m.config.DataDir, "snapshots")
-		must(t, errors.Join(os.Remove(path), os.Symlink(filepath.Join(t.TempDir(), "unmounted"), path)))
+		var fails atomic.Bool
+		x.config.Seams.WrapFSM = func(fsm raft.ConfigurationStore) raft.ConfigurationStore {
+			return failingSnapshots{fsm, &fails}
+		}
 
+		n := x.start(1).leader().node.Load()
+		fails.Store(true)
 		if n.snapshot() == nil {
 			t.Fatal("the snapshot did not fail")
 		}
@@ -79,7 +103,7 @@ func TestFailingSnapshotsAreReportedWithinAMinute(t *testing.T) {
 			t.Errorf("risk %q, health %+v", risk, n.Health())
 		}
 
-		must(t, os.Remove(path))
+		fails.Store(false)
 		time.Sleep(time.Minute)
 		if risk := n.DataAtRisk(); risk != "" {
 			t.Errorf("after the repair: %s", risk)

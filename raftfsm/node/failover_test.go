@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -310,35 +309,15 @@ func TestJoinFromSnapshot(t *testing.T) {
 func TestNodesFindEachOther(t *testing.T) {
 	t.Parallel()
 
-	x := newTestCluster(t, Config{BootstrapExpect: 3})
-	var addresses []string
-	for range 3 {
-		addresses = append(addresses, x.add().addr)
-	}
-
-	var wg sync.WaitGroup
-	for i, m := range x.nodes {
-		m.config.Join = addresses
-		m.config.NodeID = fmt.Sprint("node-", 3-i)
-		m.name = m.config.NodeID
-
-		wg.Go(func() {
-			time.Sleep(time.Duration(i) * 50 * time.Millisecond)
-			n, err := Open(t.Context(), m.config)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			m.node.Store(n)
-			t.Cleanup(func() { m.stop(true) })
-		})
-	}
-
-	wg.Wait()
+	x := newTestCluster(t, Config{})
+	wait := x.openAll(x.threeEmpty()...)
+	created, err := Create(t.Context(), x.nodes[1].config)
+	wait()
+	must(t, err)
 	x.voters(3)
 
 	for _, n := range x.running() {
-		if n.identity.Cluster != x.running()[0].identity.Cluster || n.identity.Cluster == "" {
+		if n.identity.Cluster != created.Cluster {
 			t.Errorf("%s is in cluster %s", n.identity.Node, n.identity.Cluster)
 		}
 	}

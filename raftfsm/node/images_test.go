@@ -59,6 +59,7 @@ func (c *imagingStore) Set(k, v []byte) error {
 type crashImages struct {
 	t       *testing.T
 	dir     string
+	seed    string // A copy of the first node's data directory before it started.
 	mu      sync.Mutex
 	applied map[uint64]*raft.Log
 	images  []string
@@ -95,6 +96,8 @@ func (a *crashImages) capture(node, source string) {
 			return nil
 		case err != nil:
 			return err
+		case name == "original": // An image is no copy.
+			return nil
 		case e.IsDir():
 			return os.MkdirAll(filepath.Join(to, name), 0o700)
 		}
@@ -130,9 +133,16 @@ func (a *crashImages) attach(m *testNode) *testNode {
 }
 
 // states replays the committed entries and returns the state after each, by index and term.
-func (a *crashImages) states(cluster string) map[[2]uint64][]byte {
+func (a *crashImages) states() map[[2]uint64][]byte {
+	s, err := storage.OpenStopped(a.seed)
+	must(a.t, err)
+	defer s.Close()
+
+	f := raftfsm.New(s.Identity.Cluster)
+	_, err = s.Replay(f)
+	must(a.t, err)
+
 	states := map[[2]uint64][]byte{}
-	f := raftfsm.New(cluster)
 	for index, left := uint64(1), len(a.applied); left > 0; index++ {
 		if l := a.applied[index]; l != nil {
 			left--
@@ -211,8 +221,11 @@ func TestEveryImageOpens(t *testing.T) {
 		SnapshotInterval:  5 * time.Millisecond,
 	})
 	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: testskip.Size(t, 6, 3)}
-	a.attach(x.add()).start()
-	id := create(t, x.nodes[0].node.Load(), "s", nil) // No election can interrupt the only voter.
+	first := a.attach(x.add())
+	first.init()
+	a.seed = first.snapshotDisk()
+	first.start()
+	id := create(t, first.node.Load(), "s", nil) // No election can interrupt the only voter.
 
 	for range 2 {
 		m := a.attach(x.add())
@@ -221,7 +234,6 @@ func TestEveryImageOpens(t *testing.T) {
 	}
 
 	x.voters(3)
-	cluster := x.nodes[0].node.Load().identity.Cluster
 	var value atomic.Int64
 
 	work := func(steps int, but ...*testNode) {
@@ -255,7 +267,7 @@ func TestEveryImageOpens(t *testing.T) {
 		m.stop(true)
 	}
 
-	a.check(cluster)
+	a.check()
 }
 
 // cutOff partitions the leader and makes it append entries that are never committed, while the other nodes continue
@@ -287,9 +299,9 @@ func (x *testCluster) cutOff(id engine.SequenceID, entries int, goOn func(old *t
 }
 
 // check opens every image and verifies its state.
-func (a *crashImages) check(cluster string) {
+func (a *crashImages) check() {
 	t := a.t
-	states := a.states(cluster)
+	states := a.states()
 	rng := rand.New(rand.NewPCG(1, 2))
 	compared := 0
 	for i, dir := range a.images {

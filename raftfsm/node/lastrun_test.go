@@ -5,43 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"seqd/raftfsm/usage"
 )
-
-const newCluster = `level=INFO msg="created a new cluster`
-
-func TestNewClusterIsLogged(t *testing.T) {
-	for _, c := range []struct {
-		dir, parent string
-		ephemeral   bool
-	}{
-		{dir: ""},
-		{dir: "/data"},
-		{dir: "/data/"},
-		{dir: "/volume/seqd/data", parent: "/volume"},
-		{dir: "/volume/data", ephemeral: true},
-	} {
-		var log logBuffer
-		root := t.TempDir()
-		closeNode(t, open(t, Config{DataDir: root + c.dir, Ephemeral: c.ephemeral, Logger: log.logger()}))
-		text := log.String()
-		if strings.Contains(text, newCluster) == c.ephemeral || strings.Contains(text, "WARN") != (c.parent != "") ||
-			(c.parent != "" && !strings.Contains(text, "parent="+root+c.parent+" ")) {
-			t.Errorf("%+v: the log has:\n%s", c, text)
-		}
-	}
-}
-
-func TestOnlyTheFounderLogsANewCluster(t *testing.T) {
-	var log logBuffer
-	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
-		x.start(3)
-		if strings.Count(log.String(), newCluster) != 1 {
-			t.Errorf("want one new cluster, but the log has:\n%s", log.String())
-		}
-	})
-}
 
 func TestLastRunIsLogged(t *testing.T) {
 	dir := t.TempDir()
@@ -51,13 +18,13 @@ func TestLastRunIsLogged(t *testing.T) {
 		var log logBuffer
 		n := open(t, Config{DataDir: dir, PrelogMax: DefaultPrelogMax, Logger: log.logger(), Usage: statistics})
 		text := log.String()
-		if !strings.Contains(text, want) || strings.Contains(text, newCluster) != (want == newCluster) {
+		if !strings.Contains(text, want) || (want == "" && text != "") {
 			t.Errorf("the log has %q, want %q", text, want)
 		}
 		return n
 	}
 
-	n := start(newCluster)
+	n := start("")
 	id := create(t, n, "s", nil)
 	closeNode(t, n)
 
@@ -75,6 +42,7 @@ func TestLastRunIsLogged(t *testing.T) {
 	must(t, os.WriteFile(marker, outdated, 0o600))
 	closeNode(t, start("previous shutdown was not recorded"))
 	must(t, os.Remove(marker))
+	markCreatedByServer(t, dir)
 	closeNode(t, start("previous shutdown was not recorded"))
 }
 
@@ -131,28 +99,46 @@ func TestJoinAfterCompactionLogsNoError(t *testing.T) {
 	})
 }
 
-// TestBootstrapWaitLogsNoError covers nodes that wait for the rest of a new cluster.
-func TestBootstrapWaitLogsNoError(t *testing.T) {
-	var log logBuffer
-	inVirtualTime(t, Config{Logger: log.logger(), BootstrapExpect: 3}, func(t *testing.T, x *testCluster) {
-		a, b := x.add(), x.add()
-		for _, m := range x.nodes {
-			m.config.Join = []string{a.addr, b.addr}
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				_, _ = Open(t.Context(), m.config) // It fails when the test ends.
-			}()
+func TestOriginalIsRenewed(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m := x.add()
+		m.init()
 
-			t.Cleanup(func() {
-				<-done
-				_ = m.port.Close()
-			})
+		renews := func(step func()) bool {
+			f, err := os.Open(filepath.Join(m.config.DataDir, "original")) // An open file's inode is not reused.
+			must(t, err)
+			defer f.Close()
+			before, err := f.Stat()
+			must(t, err)
+
+			step()
+			after, err := os.Stat(f.Name())
+			must(t, err)
+			return !os.SameFile(before, after)
 		}
 
-		eventually(t, "a report", func() bool { return strings.Contains(log.String(), "not ready yet") })
-		if text := log.String(); strings.Contains(text, "ERROR") || strings.Contains(text, "WARN") {
-			t.Error(text)
+		if !renews(m.start) {
+			t.Error("the file was not renewed at the start")
+		}
+		for minute := range 2 {
+			if !renews(func() { time.Sleep(time.Minute + time.Second) }) {
+				t.Errorf("the file was not renewed after minute %d", minute)
+			}
+		}
+		if !renews(func() { m.stop(true) }) {
+			t.Error("the file was not renewed at the stop")
+		}
+
+		// A failure to renew the file stops neither the node nor its next start.
+		must(t, os.MkdirAll(filepath.Join(m.config.DataDir, "original.tmp", "obstacle"), 0o700))
+		if renews(func() {
+			m.start()
+			time.Sleep(time.Minute + time.Second)
+			create(t, m.node.Load(), "s", nil)
+			m.stop(true)
+			m.start()
+		}) {
+			t.Error("the test has not prevented the renewal")
 		}
 	})
 }

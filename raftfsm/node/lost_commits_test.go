@@ -18,8 +18,7 @@ func (x *testCluster) revertLater(nodes ...*testNode) (revert func()) {
 	copies := map[*testNode]string{}
 	for _, m := range nodes {
 		m.stop(false)
-		copies[m] = x.t.TempDir()
-		must(x.t, os.CopyFS(copies[m], os.DirFS(m.config.DataDir)))
+		copies[m] = m.snapshotDisk()
 		m.start()
 		eventually(x.t, "the node is ready", func() bool { return m.node.Load().Health().OK() })
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -27,10 +28,22 @@ func TestMain(m *testing.M) {
 // me is the ID of the session on whose behalf the tests act.
 const me = 1
 
-// open starts a node and closes it when the test ends.
+// createIfFirst creates a cluster for a node that has none, and no other node to join.
+func createIfFirst(t testing.TB, c Config) {
+	t.Helper()
+	if c.Ephemeral || len(c.Join) > 0 || storage.HoldsCluster(c.DataDir) {
+		return
+	}
+	if _, err := Create(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// open starts a node, after createIfFirst, and closes it when the test ends.
 func open(t testing.TB, c Config) *Node {
 	t.Helper()
 
+	createIfFirst(t, c)
 	n, err := Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
@@ -134,6 +147,17 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// wantError checks that err has the given text.
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil {
+		t.Fatalf("got no error, want one with %q", text)
+	}
+	if got := fmt.Sprint(err, ". ", sqlstate.From(err).Hint); !strings.Contains(got, text) {
+		t.Fatalf("got the error %q, want one with %q", got, text)
+	}
+}
+
 // content returns a node's entire replicated state, encoded as a snapshot.
 func content(t testing.TB, n *Node) []byte {
 	t.Helper()
@@ -211,8 +235,8 @@ func TestNodeLifecycle(t *testing.T) {
 	}
 
 	closeNode(t, n)
-	if text := log.String(); strings.Count(text, "\n") != 3 || strings.Count(text, `msg="previous shutdown was `) != 2 {
-		t.Errorf("want only one line about the new cluster and two about the previous shutdown in the server log, got:\n%s", log.String())
+	if text := log.String(); strings.Count(text, "\n") != 2 || strings.Count(text, `msg="previous shutdown was `) != 2 {
+		t.Errorf("want only two lines about the previous shutdown in the server log, got:\n%s", log.String())
 	}
 
 	_, _, err = s.Next(t.Context(), me)
@@ -233,6 +257,7 @@ func TestDataDirIsCreated(t *testing.T) {
 	c.NodeID = ""
 
 	n = open(t, c)
+	id.Format = n.identity.Format // The first appends have raised it.
 	if n.identity != id {
 		t.Errorf("identity %+v became %+v", id, n.identity)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/node/founding"
 )
 
 // A node that finds no cluster reports the addresses that it tries and why they fail.
@@ -18,7 +19,7 @@ func TestJoinFindsNoCluster(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 
-		reported := make(chan string, 1)
+		reported := make(chan string, 2)
 		m.config.Join = []string{m.addr, nobody}
 
 		m.config.Waiting = func(what string) {
@@ -29,8 +30,8 @@ func TestJoinFindsNoCluster(t *testing.T) {
 		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
 			t.Errorf("Open returned %v, want an error that names the unreachable address", err)
 		}
-		if what := <-reported; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
-			t.Errorf("the reported wait is %q, want it to list the join addresses", what)
+		if what := <-reported; !strings.Contains(what, "no cluster was found at the addresses in --join") {
+			t.Errorf("the reported wait is %q", what)
 		}
 
 		text := log.String()
@@ -49,23 +50,23 @@ func TestRejectedJoinReportsHint(t *testing.T) {
 	t.Parallel()
 
 	var log logBuffer
-	reported := make(chan string, 1)
+	reported := make(chan string, 2)
 	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { reported <- what }}}
-	w := n.beginWait("it looks for a cluster")
+	w := n.beginWait()
 	defer w.end()
 
-	w.failed(errors.Join(errors.New("x"), sqlstate.New(sqlstate.ObjectInUse, "it is a member already").
-		WithHint("Remove it.")))
+	rejection := sqlstate.New(sqlstate.ObjectInUse, "it is a member already").WithHint("Remove it.")
+	w.update(rejected(founding.Decision{Reason: "it looks for a cluster"}, errors.Join(errors.New("x"), rejection)))
 	if what := <-reported; what != "it looks for a cluster, but it is a member already. Remove it." {
 		t.Error(what)
 	}
-	if !strings.Contains(log.String(), `level=WARN msg="not ready yet" reason="it looks for a cluster"`) ||
+	if !strings.Contains(log.String(), `level=WARN msg="not ready yet" reason="it looks for a cluster, but`) ||
 		!strings.Contains(log.String(), `remedy="Remove it."`) {
 		t.Error(log.String())
 	}
 
 	w.end()
-	n.beginWait("a wait that is too short to report").end()
+	n.beginWait().end() // This wait is too short to report.
 	if got := strings.Count(log.String(), "no longer waiting"); got != 1 {
 		t.Errorf("the log has %d ends of a wait, want 1:\n%s", got, log.String())
 	}
