@@ -211,7 +211,8 @@ func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s.expect(`^0 `, s.seqd("backup", "--archive", s.url, file))
 	s.expect(`^0 .*drop the table seqd_archive`, s.seqd("restore", file, "--hold", "--data-dir", n.dir))
 	s.start(n, "--archive", s.url)
-	s.awaitCommand(`^2 .*If you have restored or recovered this cluster.*drop the table seqd_archive.*#restore-procedure`, "health")
+	s.awaitCommand(`^2 .*If you have restored or recovered this cluster.*drop the table seqd_archive`+
+		`.*#restore-procedure`, "health")
 	s.postgres("DROP TABLE seqd.seqd_archive")
 	s.awaitCommand(`archive: +attached`, "cluster", "status")
 	s.awaitCommand(`^1 degraded: on hold`, "health")

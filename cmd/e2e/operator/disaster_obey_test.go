@@ -40,7 +40,8 @@ var rules = []rule{
 		(*disaster).allAreLost, (*disaster).followTable},
 	{"replace a copy", isCopy + `.*\nIf the other nodes of its cluster are serving, move this directory aside`,
 		(*disaster).othersServe, (*disaster).replaceCopies},
-	{"replace most copies", isCopy + `.*\n.*\nOtherwise` + linkToTable, (*disaster).lacksQuorum, (*disaster).followTable},
+	{"replace most copies", isCopy + `.*\n.*\nOtherwise` + linkToTable,
+		(*disaster).lacksQuorum, (*disaster).followTable},
 	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
 }
 

@@ -67,6 +67,9 @@ func (w *world) randomPlan() plan {
 
 	for i := range p.nodes {
 		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, copied, lost, wiped})
+		if p.nodes[i] == copied && !w.detectsCopies {
+			p.nodes[i] = reverted
+		}
 	}
 
 	if w.archived {
@@ -136,7 +139,7 @@ func (r *run) runDisasters(t *testing.T) {
 
 	r.began = time.Now()
 	for _, p := range aimedPlans {
-		if r.archived == (p.postgres != "") {
+		if r.archived == (p.postgres != "") && (r.detectsCopies || !slices.Contains(p.nodes, copied)) {
 			suffer(r.firstSeed, p.name, func(*world) plan { return p })
 		}
 	}

@@ -30,7 +30,7 @@
 // The operator sets no option for safety, and makes mistakes that seqd must render harmless. Nodes start empty without
 // --join, before the restore, or without the right archive. The command seqd init runs on a node with data, on a node
 // that should have rejoined, or on all nodes. Nodes start from a file backup, and an old restore command runs again. In
-// each case the command must fail, or the nodes must not serve, and say why. The correct procedure must then work.
+// each case, either the command must fail, or the nodes must say why they wait. The correct procedure must then work.
 //
 // # With an archive
 //

@@ -3,9 +3,11 @@ package operator
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,13 +24,14 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // run holds the settings and the servers that all worlds share.
 type run struct {
-	firstSeed uint64
-	duration  time.Duration // 0 means a short run.
-	began     time.Time
-	selected  *regexp.Regexp
-	deck      []step // The selected steps.
-	ports     []int  // One for PostgreSQL, two for each node and each spare node, and one for the standby.
-	archived  bool   // The clusters have an archive.
+	firstSeed     uint64
+	duration      time.Duration // 0 means a short run.
+	began         time.Time
+	selected      *regexp.Regexp
+	deck          []step // The selected steps.
+	ports         []int  // One for PostgreSQL, two for each node and each spare node, and one for the standby.
+	archived      bool   // The clusters have an archive.
+	detectsCopies bool   // The file system lets seqd tell a copy of a data directory from the original.
 
 	seqdBin, postgresBin string
 	postgres             *pgserver.Server // The primary.
@@ -72,6 +75,7 @@ func newRun(t *testing.T, archived bool) *run {
 		tally:       newTally(),
 		archived:    archived,
 	}
+	r.detectsCopies = detectsCopies(t)
 	r.firstSeed = testskip.Seed(t)
 	if minutes, set := testskip.Scale(t); set {
 		r.duration = time.Duration(minutes * float64(time.Minute))
@@ -91,7 +95,8 @@ func newRun(t *testing.T, archived bool) *run {
 	}
 
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {
-		return !r.selected.MatchString(s.name) || (s.optional && r.short() && r.selected.String() == "")
+		return !r.selected.MatchString(s.name) || (s.startsCopy && !r.detectsCopies) ||
+			(s.optional && r.short() && r.selected.String() == "")
 	})
 	if len(r.deck) == 0 {
 		t.Fatalf("no step matches %q; steps_test.go and steps_archive_test.go list the names",
@@ -108,6 +113,22 @@ func newRun(t *testing.T, archived bool) *run {
 
 	r.storage = sqltest.Connect(t, r.postgres.DSN("postgres"))
 	return r
+}
+
+// detectsCopies reports whether seqd records a birth time in a temporary directory. If not, it announces a skip.
+func detectsCopies(t *testing.T) bool {
+	dir := t.TempDir()
+	seqdserver.RunForTest(t, "init", "--data-dir", dir)
+	text, err := os.ReadFile(filepath.Join(dir, "original"))
+	must.OK(t, err)
+	if len(strings.Fields(string(text))) > 2 { // The time follows the IDs of the cluster and the node.
+		return true
+	}
+
+	t.Run("copies", func(t *testing.T) {
+		testskip.Missing(t, testskip.Btime, fmt.Errorf("the file system of %s has no birth times", dir))
+	})
+	return false
 }
 
 var portsTaken atomic.Int32

@@ -44,7 +44,7 @@ var archiveSteps = []step{
 	{name: "wrong-archive", take: loaded((*world).nameWrongArchive, (*world).restoreArchive)},
 	{name: "repeat-restore", take: loaded((*world).restoreArchive, (*world).repeatRestore, (*world).restoreArchive)},
 	{name: "init-with-archive", take: loaded((*world).initWithUsedArchive, (*world).restoreArchive)},
-	{name: "copies-with-archive", take: loaded((*world).revertAllToCopies, (*world).restoreArchive)},
+	{name: "copies-with-archive", take: loaded((*world).revertAllToCopies, (*world).restoreArchive), startsCopy: true},
 }
 
 const shortSteps = 3

@@ -13,6 +13,8 @@ type step struct {
 	copies func(copyOptions) bool
 	// needsCluster is true if a world with a standalone server omits the step.
 	needsCluster bool
+	// startsCopy is true if the step needs a file system on which seqd detects a copy.
+	startsCopy bool
 	// optional is true if a short run omits the step, unless STEPS selects it.
 	optional bool
 }
@@ -53,7 +55,7 @@ var steps = []step{
 	{name: "restart", take: func(w *world) { w.interrupt(w.stop) }},
 	{name: "kill", take: func(w *world) { w.interrupt(w.kill) }},
 	{name: "empty-node", take: (*world).emptyNode, needsCluster: true},
-	{name: "move-directory", take: (*world).moveDirectory},
+	{name: "move-directory", take: (*world).moveDirectory, startsCopy: true},
 
 	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin, needsCluster: true, optional: true},
 	{name: "skip-restore", take: func(w *world) { w.holdAndAdvance(w.skipRestore) }},
@@ -61,8 +63,9 @@ var steps = []step{
 	{name: "init-instead-of-rejoin", take: (*world).initInsteadOfRejoin, needsCluster: true},
 	{name: "init-without-quorum", take: func(w *world) { w.holdAndAdvance(w.initWithoutQuorum) }, optional: true},
 	{name: "init-all", take: func(w *world) { w.holdAndAdvance(w.initAllAndRestore) }, optional: true},
-	{name: "start-copy", take: (*world).startCopy, needsCluster: true, optional: true},
-	{name: "start-all-copies", take: func(w *world) { w.holdAndAdvance(w.recoverCopy) }, optional: true},
+	{name: "start-copy", take: (*world).startCopy, startsCopy: true, needsCluster: true, optional: true},
+	{name: "start-all-copies", take: func(w *world) { w.holdAndAdvance(w.recoverCopy) },
+		startsCopy: true, optional: true},
 }
 
 // minSteps is the least number of steps in a world. If fewer are selected, they are repeated.
