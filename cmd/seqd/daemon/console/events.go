@@ -26,8 +26,7 @@ var headlines = map[string]string{
 	"cluster available again": "this node can serve clients again after {after}",
 	"replicas match":          "this node has the same data as node {node}, as of Raft log entry {index}",
 	"member address changed":  "node {node} has moved from {old_address} to {new_address}",
-
-	"no longer waiting for other nodes": "this node has finished waiting for other nodes after {waited}",
+	"no longer waiting":       "this node has finished waiting for its cluster after {waited}",
 
 	"sequence is exhausted":                "sequence {sequence} in database {database} is exhausted",
 	"sequence is nearly exhausted":         "sequence {sequence} in database {database} is nearly exhausted",

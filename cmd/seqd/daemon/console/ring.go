@@ -41,9 +41,9 @@ const (
 
 // resolves maps the message that ends a problem to the message that has reported it.
 var resolves = map[string]string{
-	"no longer waiting for other nodes": notReady,
-	"cluster available again":           "cluster unavailable",
-	"node is reachable again":           "node is unreachable",
+	"no longer waiting":       notReady,
+	"cluster available again": "cluster unavailable",
+	"node is reachable again": "node is unreachable",
 }
 
 const notReady = "not ready yet"
