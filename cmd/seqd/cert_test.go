@@ -75,7 +75,7 @@ func TestNodeCommandsQuoteIPv6(t *testing.T) {
 	for _, want := range []string{
 		" --cluster-advertise '[2001:db8::1]:5533' ",
 		" --cluster-advertise 192.0.2.2:5533 ",
-		" --join '[2001:db8::1]:5533,192.0.2.2:5533' ",
+		" --join '[2001:db8::1]:5533,192.0.2.2:5533'\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no start command has%s:\n%s", want, &out)
