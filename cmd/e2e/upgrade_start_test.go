@@ -192,7 +192,8 @@ func TestUpgradeOfAlmostBlankCluster(t *testing.T) {
 	}
 }
 
-// TestUpgradeKeepsSettings upgrades a cluster with the settings from the manual of 1.1.0, goes back, and upgrades again.
+// TestUpgradeKeepsSettings upgrades a cluster that has the settings from the manual of 1.1.0. It then goes back, and
+// upgrades again.
 func TestUpgradeKeepsSettings(t *testing.T) {
 	old := previousForTest(t)
 
