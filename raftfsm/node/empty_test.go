@@ -26,8 +26,8 @@ func (x *testCluster) threeEmpty() []*testNode {
 	return nodes
 }
 
-// wantWaiting starts nodes together, and checks that each is still waiting after six seconds. Its server log, its health
-// and the message for its clients must have the given text. None may ever report that it could serve.
+// wantWaiting starts nodes together, and checks that each is still waiting after six seconds. Its server log, its
+// health and the message for its clients must have the given text. None may ever report that it could serve.
 func (x *testCluster) wantWaiting(why string, nodes ...*testNode) {
 	const period = 6 * time.Second
 	t := x.t
@@ -341,7 +341,8 @@ func TestWaitingNodeAnswersEveryRequest(t *testing.T) {
 		}
 
 		must(t, errorOf(a.LeaderExit(ctx)))
-		if reply, err := a.Probe(ctx, peer.ProbeRequest{}); err != nil || !strings.Contains(reply.Complaint, "is empty") {
+		reply, err := a.Probe(ctx, peer.ProbeRequest{})
+		if err != nil || !strings.Contains(reply.Complaint, "is empty") {
 			t.Errorf("Probe returned %+v, %v", reply, err)
 		}
 	})
@@ -384,7 +385,7 @@ func TestRejectedNodeDoesNotBlameTheQuorum(t *testing.T) {
 	})
 }
 
-// The only server that a removed node knows can be another one. Its state is empty until a leader makes it apply its log.
+// The only server that a removed node knows can be another one. Its state is empty until it has a leader.
 func TestRemovedNodeDoesNotCountAsEmpty(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		x.start(2)

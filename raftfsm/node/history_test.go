@@ -72,7 +72,7 @@ func TestFollowerOfLargeStateCatchesUp(t *testing.T) {
 		}
 
 		write(state / 2)
-		if first, err := leader.raftLog.FirstIndex(); err != nil || first != 2 { // The first state is a snapshot at index 1.
+		if first, err := leader.raftLog.FirstIndex(); err != nil || first != 2 { // Index 1 is the first snapshot.
 			t.Fatalf("the log begins at entry %d, want the whole history: %v", first, err)
 		}
 		catchUp("a new node", 1)
