@@ -83,7 +83,7 @@ func HoldsCluster(path string) bool {
 		return true
 	}
 
-	d, err := openDataDir(path, "")
+	d, err := openDataDir(path)
 	if err != nil {
 		return true
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,6 +51,12 @@ func TestBlankClusterCountsAsEmpty(t *testing.T) {
 		for _, fill := range []func(dir string) error{
 			initialize,
 			func(dir string) error { return Create(dir, "a", newSeed) },
+			func(dir string) error {
+				if _, err := Open(dir, Config{Node: "another name"}); !errors.Is(err, ErrEmpty) {
+					return fmt.Errorf("got %v, want ErrEmpty", err)
+				}
+				return initialize(dir)
+			},
 			func(dir string) error {
 				wantEmpty(t, dir)
 				s, _ := initialized(t, dir)
@@ -135,7 +142,7 @@ func TestUsedClusterIsNotBlank(t *testing.T) {
 	}
 
 	t.Run("running", func(t *testing.T) {
-		d, err := openDataDir(blank, "")
+		d, err := openDataDir(blank)
 		must.OK(t, err)
 		defer d.close()
 		kept(t, blank)

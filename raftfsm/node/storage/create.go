@@ -28,13 +28,13 @@ const lockWait = 3 * time.Second
 // Begin locks the directory at path, and creates it if necessary. It discards a blank cluster, and fails if the
 // directory holds any other. The caller must call Close.
 func Begin(path, node string) (*Creation, error) {
-	d, err := openDataDir(path, "") // Existing data is an error, whichever node it belongs to.
+	d, err := openDataDir(path)
 	for end := time.Now().Add(lockWait); errors.Is(err, errInUse) && time.Now().Before(end); {
 		if _, waits := Waiting(path); !waits {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)
-		d, err = openDataDir(path, "")
+		d, err = openDataDir(path)
 	}
 	if err != nil {
 		return nil, err

@@ -112,7 +112,7 @@ func TestNewDataDirectoryIsDurable(t *testing.T) {
 	}
 
 	path := filepath.Join(root, "a", "b")
-	d, err := openDataDir(path, "")
+	d, err := openDataDir(path)
 	if err != nil {
 		t.Fatal(err)
 	}

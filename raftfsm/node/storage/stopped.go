@@ -41,7 +41,7 @@ func OpenStopped(path string) (*Stopped, error) {
 		return nil, err
 	}
 
-	d, err := openDataDir(path, "")
+	d, err := openDataDir(path)
 	if err != nil {
 		return nil, err
 	}
