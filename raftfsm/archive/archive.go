@@ -159,11 +159,13 @@ func (o Options) target() string {
 type Config struct {
 	Options
 	Cluster string
-	FSM     *raftfsm.FSM
-	Logger  *slog.Logger
-	Now     func() time.Duration // A monotonic clock that keeps running while the machine is suspended.
-	Wall    func() time.Time
-	Clock   QuorumClock
+	// FromNothing is true if the cluster is known not to come from a restore or a recovery.
+	FromNothing bool
+	FSM         *raftfsm.FSM
+	Logger      *slog.Logger
+	Now         func() time.Duration // A monotonic clock that keeps running while the machine is suspended.
+	Wall        func() time.Time
+	Clock       QuorumClock
 
 	// Entry reads a committed entry of the Raft log.
 	Entry func(index uint64, l *raft.Log) error
@@ -256,12 +258,13 @@ func (a *Archiver) noted() {
 func (a *Archiver) history() history {
 	s := a.FSM.Archive()
 	return history{
-		State:    s,
-		cluster:  a.Cluster,
-		wrote:    s.Heartbeat.Written(),
-		paused:   *a.paused.Load(),
-		followed: a.Followed(),
-		named:    s.Target == a.target(),
+		State:       s,
+		cluster:     a.Cluster,
+		wrote:       s.Heartbeat.Written(),
+		paused:      *a.paused.Load(),
+		fromNothing: a.FromNothing,
+		followed:    a.Followed(),
+		named:       s.Target == a.target(),
 	}
 }
 

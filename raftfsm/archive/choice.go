@@ -25,9 +25,10 @@ type history struct {
 	wrote   int64  // When the cluster last wrote to State.Origin, in milliseconds since 1970; 0 if that is unknown.
 	paused  period // The last interruption of the cluster's appends that this process has ended.
 
-	followed bool // See Config.Followed.
-	writing  bool // The node has followed or served, is the leader, and the last append began less than Timeout ago.
-	named    bool // The node's --archive is the one with which the cluster last wrote.
+	fromNothing bool // See Config.FromNothing.
+	followed    bool // See Config.Followed.
+	writing     bool // The node has followed or served, is the leader, and the last append began less than Timeout ago.
+	named       bool // The node's --archive is the one with which the cluster last wrote.
 }
 
 // period is a time span, in milliseconds since 1970.

@@ -139,7 +139,8 @@ func errAlive(target, cluster string) error {
 }
 
 // errNotOurs describes a store that is empty or holds another archive than the cluster's.
-func errNotOurs(target string, tip header, s attachment.State, cluster string) error {
+func errNotOurs(target string, tip header, h history) error {
+	s, cluster := h.State, h.cluster
 	if tip.empty() {
 		return problem("the archive at %s is empty, although this cluster is attached to it", target).
 			WithHint("Check that --archive reaches the right server and schema. " +
@@ -159,7 +160,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 
 	if tip.stage == restorable {
 		// This case comes first, because restoring an outdated archive repeats values.
-		if tip.cluster != cluster && !s.Attached() {
+		if tip.cluster != cluster && !s.Attached() && !h.fromNothing {
 			e.Hint = "If you have restored or recovered this cluster because that archive is outdated or detached, " +
 				"only drop the table seqd_archive. "
 		}

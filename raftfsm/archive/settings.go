@@ -37,7 +37,7 @@ func (h history) objection(target string, c candidate, err error) error {
 	foreign := !c.empty() && !h.related(c)
 	switch {
 	case foreign || (h.Attached() && !h.owns(c)):
-		return errNotOurs(target, c.header, h.State, h.cluster)
+		return errNotOurs(target, c.header, h)
 	case !h.Attached() && !c.writable():
 		return view{}.unwritable([]candidate{c})
 	}

@@ -78,6 +78,9 @@ func TestInitWithoutArchiveBeforeServer(t *testing.T) {
 	if got, e := s.try("", "", nextOrder); e == nil {
 		t.Errorf("the new cluster has returned %s again:\n%s", got, s.Tail())
 	}
+	if strings.Contains(s.Tail(), "only drop the table") {
+		t.Errorf("the server advises dropping the only copy of the data:\n%s", s.Tail())
+	}
 }
 
 func TestInterruptedInitWithArchive(t *testing.T) {
