@@ -146,6 +146,7 @@ func testSlowInitialization(t *testing.T, i *image) {
 
 	must.OK(t, end(c.process, syscall.SIGTERM))
 	c.start().awaitLog("running initialization script", 1) // The first attempt has left no cluster.
+	must.OK(t, end(c.process, syscall.SIGTERM))
 }
 
 // nextval calls nextval over TCP, with the password "secret".
