@@ -7,8 +7,8 @@
 #   docker compose start seqd1
 #   docker compose down --volumes
 #
-# The nodes wait, and are not healthy, until seqd init has created the cluster. Run it only once, by hand. A service that
-# ran it would create a new cluster after a loss of the volumes, which repeats IDs.
+# The nodes wait, and are not healthy, until seqd init has created the cluster. Run it only once, by hand. A service
+# that ran it would create a new cluster after a loss of the volumes, which repeats IDs.
 
 name: seqd
 

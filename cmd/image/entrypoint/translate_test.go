@@ -68,6 +68,7 @@ func summary(p Plan) string {
 func TestTranslate(t *testing.T) {
 	const p = "POSTGRES_PASSWORD=p"
 	id := "0123456789ab" + strings.Repeat("c", 52)
+	inDocker := map[string]string{"/proc/self/mountinfo": "/docker/containers/" + id + "/hostname /etc/hostname rw"}
 	for _, c := range []testCase{
 		// Invocations with seqd's own flags and variables.
 		{args: "--listen 0.0.0.0:5433 --allow-unauthenticated",
@@ -86,8 +87,9 @@ func TestTranslate(t *testing.T) {
 		{name: "seqd", env: "POSTGRES_DB=d", args: "init --help", want: "seqd init --help"},
 		// seqd init.
 		{env: p, args: "init -c work_mem=1MB", want: dropIn + " seqd init --set=work_mem=1MB"},
-		{name: "seqd", env: p + " PGDATA=/d", args: "init", mount: "/d", files: map[string]string{"/d/waiting": "stale"},
-			want: strings.Replace(dropIn, " ", " DATA_DIR=/d ", 1) + " seqd init"},
+		{name: "seqd", env: p + " PGDATA=/d", args: "init", mount: "/d",
+			files: map[string]string{"/d/waiting": "stale"},
+			want:  strings.Replace(dropIn, " ", " DATA_DIR=/d ", 1) + " seqd init"},
 		{name: "seqd", env: p + " PGDATA=/d TZ=Asia/Tokyo", args: "init", mount: "/d",
 			files: map[string]string{"/d/waiting": "locked"}, want: "DATA_DIR=/d SET= seqd init"},
 		{name: "seqd", args: "restore -", mount: PostgresDataDir,
@@ -102,14 +104,14 @@ func TestTranslate(t *testing.T) {
 		{name: TestName, args: "restore f", want: "seqd restore f"},
 		// The command that reaches the container.
 		{env: "SEQD_LISTEN=:1 HOSTNAME=db", want: "EXEC_PREFIX=docker exec 0123456789ab seqd",
-			files: map[string]string{"/proc/self/mountinfo": "/docker/containers/" + id + "/hostname /etc/hostname rw"}},
+			files: inDocker},
 		{env: "SEQD_LISTEN=:1", want: "EXEC_PREFIX=podman exec 0123456789ab seqd", files: map[string]string{
 			"/proc/self/mountinfo": "/overlay-containers/" + id + "/userdata/.containerenv /run/.containerenv rw"}},
 		{env: "SEQD_LISTEN=:1 KUBERNETES_SERVICE_HOST=192.0.2.1 HOSTNAME=seqd-1",
 			files: map[string]string{"/etc/resolv.conf": "search shop.svc.cluster.local svc.cluster.local\n"},
 			want:  "EXEC_PREFIX=kubectl exec -n shop seqd-1 -- seqd"},
 		{env: "SEQD_LISTEN=:1 KUBERNETES_SERVICE_HOST=192.0.2.1 HOSTNAME=machine", want: "seqd",
-			files: map[string]string{"/proc/self/mountinfo": "/docker/containers/" + id + "/hostname /etc/hostname rw"}},
+			files: inDocker},
 		// The time zone.
 		{env: p + " TZ=:Europe/Berlin", want: dropIn + " SET=timezone=Europe/Berlin seqd"},
 		{env: p + " TZ=Asia/Tokyo SEQD_SET=work_mem=1MB", want: dropIn + " SET=work_mem=1MB\ntimezone=Asia/Tokyo seqd"},

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// A container that keeps its data outside the user's volume loses it when it is replaced. The entry point therefore uses
-// the user's volume if it can.
+// A container that keeps its data outside the user's volume loses it when it is replaced. The entry point therefore
+// uses the user's volume if it can.
 //
 // The image declares a volume at DataDir, so a mount there may be anonymous and disappear with the container. Earlier
 // releases kept their data there if they did not recognize the user's volume, and that data is still found.
@@ -164,7 +164,8 @@ func (t *translator) chooseDataDir(creates bool) (err error) {
 			t.note("warning: an earlier container kept its data outside the volume at %s. "+
 				"Mount that data at %s, or restore it, because a new cluster would repeat its IDs", v, dir)
 		} else if !onVolume {
-			t.note("warning: the data directory %s is not on the volume at %s. To use that volume, pass --data-dir %[2]s", dir, v)
+			t.note("warning: the data directory %s is not on the volume at %s. To use that volume, pass --data-dir %[2]s",
+				dir, v)
 		}
 	}
 
