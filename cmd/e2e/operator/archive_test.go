@@ -221,7 +221,7 @@ func (w *world) restoreIfFenced() (fenced bool) {
 const archiveIsUsed = "belongs to cluster"
 
 // restoreCommand matches the command that a message shows. Its group has the arguments.
-var restoreCommand = regexp.MustCompile(`run on one node: .*seqd'? (restore .*--from-archive \w{26})`)
+var restoreCommand = regexp.MustCompile(`run on one node: .* (restore .*--from-archive \w{26})`)
 
 // shownRestore returns the command at the end of a message.
 func (w *world) shownRestore(message string) []string {
@@ -230,12 +230,8 @@ func (w *world) shownRestore(message string) []string {
 		w.giveUp(subject{}, "this message shows no command that restores the archive:\n%s", message)
 	}
 
-	words := strings.Fields("seqd " + match[1])
-	for i, word := range words { // The script must work in another directory.
-		words[i] = strings.TrimPrefix(strings.Trim(word, "'"), w.dir+"/")
-	}
-
-	return words
+	// The script must work in another directory.
+	return strings.Fields("seqd " + strings.NewReplacer(w.dir+"/", "", "'", "").Replace(match[1]))
 }
 
 // restoreArchive is the whole restore procedure: empty the directories, and run the command that a node shows. The
