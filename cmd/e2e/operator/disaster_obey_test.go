@@ -122,12 +122,16 @@ func (d *disaster) copies() []*node {
 
 var servingReport = regexp.MustCompile(`(?m)^degraded`)
 
-func (d *disaster) othersServe() bool { return servingReport.MatchString(d.reports) }
+// othersServe also counts the nodes, because seqd health reports the loss of a quorum only after some seconds.
+func (d *disaster) othersServe() bool {
+	return !d.lacksQuorum() && servingReport.MatchString(d.reports)
+}
 
 func (d *disaster) lacksQuorum() bool { return len(d.missing)+len(d.copies()) > len(d.nodes)/2 }
 
 func (d *disaster) replaceCopies([]string) {
 	copies := d.copies()
+	d.missing = append(d.missing, copies...)
 	d.loseDisks(copies...)
 	d.boot(copies...)
 }
