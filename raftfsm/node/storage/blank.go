@@ -73,9 +73,10 @@ func Pristine(store *engine.Store) bool {
 }
 
 // HoldsCluster reports whether the directory at path holds a cluster that is not blank, even a damaged or running one.
-// It changes no data.
+// It only reads, and does not lock the directory.
 func HoldsCluster(path string) bool {
 	d := &Dir{path: path}
+	d.joining = d.has(joiningFile)
 	if !d.has(identityFile) {
 		return (d.has(logFile) || d.has(recoveredDir)) && !d.has(initFile)
 	}
@@ -83,11 +84,5 @@ func HoldsCluster(path string) bool {
 		return true
 	}
 
-	d, err := openDataDir(path)
-	if err != nil {
-		return true
-	}
-	defer d.close()
-
-	return !d.fresh && !d.holdsBlank()
+	return d.identity.Format > DataDirVersion || !d.holdsBlank()
 }

@@ -145,7 +145,7 @@ func TestUsedClusterIsNotBlank(t *testing.T) {
 		d, err := openDataDir(blank)
 		must.OK(t, err)
 		defer d.close()
-		kept(t, blank)
+		wantNoCreation(t, blank)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 // package usage.
 const (
 	// The identity file is written last when a directory is initialized. If initFile exists and identityFile does
-	// not, the directory has never held valid data. For the contents of initFile, see Creation.Remember.
+	// not, Raft's files are incomplete, and may be deleted. For the contents of initFile, see Creation.Remember.
 	identityFile = "identity.json"
 	initFile     = "initializing"
 	lockFile     = "lock"
@@ -50,6 +50,14 @@ const (
 	incomingPrefix  = "arriving-"      // See Store.Spool.
 	recoveredDir    = "recovered"      // See replace.go.
 )
+
+// harmlessFiles lists what an empty data directory may contain.
+var harmlessFiles = []string{
+	lockFile, waitingFile, newWaitingFile, claimFile,
+	"lost+found",             // The directory is a mount point.
+	"seqd-tls",               // seqd cert creates this directory here if it runs in the container image.
+	"seqd-data-is-elsewhere", // The image of 1.1.0 left this file in a volume that it did not use.
+}
 
 // beforeRecovery returns the name of the subdirectory in which a recovery keeps the old files. The name contains
 // the ID of the new cluster.

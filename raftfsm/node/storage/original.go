@@ -46,7 +46,7 @@ func (d *Dir) errCopy() error {
 		"If the other nodes of its cluster are serving, move this directory aside, and start the server with --join. It then copies their data.\n"+
 		"Otherwise, %s.\n"+
 		"Only if you have moved the directory while the server was stopped, and the original has not run since, "+
-		"delete the original directory, and run: mv %s %[3]s.old",
+		"delete the directory at the old location, and run: mv %s %[3]s.old",
 		dir, hold.Restore, file)
 }
 

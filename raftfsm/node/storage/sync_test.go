@@ -187,7 +187,8 @@ func TestSyncsOfForget(t *testing.T) {
 	synctrace.Check(t, `
 		+initializing sync .
 		-identity.json sync .
-		-original -raft.db -snapshots sync .`,
+		-original -raft.db -snapshots sync .
+		-initializing`,
 		func(dir string) func() error {
 			s, _ := initialized(t, dir)
 			must.OK(t, s.Close())

@@ -23,11 +23,7 @@ type Vacancy struct {
 // necessary. The caller must call Close.
 func Occupy(path string, settings []byte) (*Vacancy, error) {
 	v := &Vacancy{path: Absolute(path), settings: settings}
-	err := os.MkdirAll(v.path, 0o700)
-	if err == nil {
-		err = v.post()
-	}
-	if err != nil {
+	if err := v.post(); err != nil {
 		return nil, withPermissionAdvice(err)
 	}
 
@@ -39,11 +35,15 @@ func (v *Vacancy) Path() string { return v.path }
 
 func (v *Vacancy) dir() *Dir { return &Dir{path: v.path} }
 
-// post writes waitingFile, which becomes visible only when it is complete and locked.
+// post creates the directory and writes waitingFile, which becomes visible only when it is complete and locked.
 func (v *Vacancy) post() error {
 	d := v.dir()
 	if _, taken := Waiting(v.path); taken {
 		return fmt.Errorf("data directory %s %w, which is waiting for data", v.path, errInUse)
+	}
+
+	if err := os.MkdirAll(v.path, 0o700); err != nil {
+		return err
 	}
 
 	f, err := os.OpenFile(d.file(newWaitingFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -94,13 +94,10 @@ func (v *Vacancy) Poll() (filled bool, err error) {
 		return !errors.Is(d.takeLock(), errInUse), nil // Open reports any other error.
 	}
 
-	if _, err := os.Stat(v.path); err != nil {
-		return false, lostFile("it", err)
-	}
 	if err := d.inspect(); err != nil {
 		return false, err
 	}
-	if leadsTo(d.file(waitingFile), v.note) != nil { // The directory has been emptied, or a volume has been mounted.
+	if leadsTo(d.file(waitingFile), v.note) != nil { // The directory has been removed, or a volume has been mounted.
 		return false, v.post()
 	}
 
@@ -136,7 +133,10 @@ func (v *Vacancy) Join(c Config, request func() error) (s *Store, rejection, err
 	if rejection != nil {
 		return nil, rejection, nil
 	}
-	if rejection = request(); rejection != nil {
+	if rejection = request(); rejection == nil {
+		rejection = d.checkStillEmpty()
+	}
+	if rejection != nil {
 		d.close()
 		return nil, rejection, nil
 	}

@@ -111,11 +111,8 @@ func TestVolumeIsReplacedWhileServerWaits(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	v := occupied(t, dir)
 	must.OK(t, os.RemoveAll(dir))
-	if filled, err := v.Poll(); filled || err == nil {
-		t.Errorf("without a directory, Poll returned %t, %v", filled, err)
-	}
 
-	must.OK(t, os.Mkdir(dir, 0o700))
+	// A command must still find the server's settings.
 	wantPoll(t, v, false)
 	wantWaiting(t, dir, true)
 
@@ -202,4 +199,55 @@ func TestClaimOfEmptyDirectory(t *testing.T) {
 
 	must.OK(t, Create(dir, "a", newSeed)) // A restore is the way out.
 	claim("", "")
+}
+
+// replace puts a directory with data in the place of dir, as a mount does, and returns its fingerprint.
+func replace(t *testing.T, dir string) string {
+	used, _ := usedDataDir(t)
+	must.OK(t, errors.Join(os.Rename(dir, dir+".hidden"), os.Rename(used, dir)))
+	return fingerprint(t, dir)
+}
+
+func TestVolumeAppearsDuringJoin(t *testing.T) {
+	v := occupied(t, filepath.Join(t.TempDir(), "data"))
+
+	var before string
+	s, rejection, err := v.Join(Config{}, func() error {
+		before = replace(t, v.Path())
+		return nil
+	})
+	if s != nil || rejection == nil || err != nil || fingerprint(t, v.Path()) != before {
+		t.Errorf("Join returned %v, %v, or has changed the volume", rejection, err)
+	}
+}
+
+func TestVolumeAppearsDuringCreation(t *testing.T) {
+	for _, finish := range []func(*Creation, Seed) error{(*Creation).Finish, (*Creation).FinishNew} {
+		dir := filepath.Join(t.TempDir(), "data")
+		c, err := Begin(dir, "")
+		must.OK(t, err)
+
+		before := replace(t, dir)
+		err = finish(c, newSeed(c.Identity))
+		c.Close()
+		if err == nil || fingerprint(t, dir) != before {
+			t.Errorf("the creation returned %v, or has changed the volume", err)
+		}
+	}
+}
+
+// A Raft log without its identity file must not be taken for the remains of a creation.
+func TestLogIsKeptInDiscardedDirectory(t *testing.T) {
+	refused := t.TempDir()
+	c, err := Begin(refused, "")
+	must.OK(t, err)
+	c.Close()
+
+	discarded := filepath.Join(released(t), "killed")
+	wantEmpty(t, discarded)
+
+	for _, dir := range []string{refused, discarded} {
+		put(t, filepath.Join(dir, logFile), "the only copy")
+		wantNoCreation(t, dir)
+	}
 }
