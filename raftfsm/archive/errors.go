@@ -158,9 +158,14 @@ func errNotOurs(target string, tip header, h history) error {
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
 
+	if tip.stage == restorable && tip.cluster != cluster && !s.Attached() && h.fromNothing {
+		return e.WithHint("That archive may be the only copy of its cluster. If this cluster was created in its place, %s. "+
+			"If this cluster is unrelated, name another database or schema in --archive.", hold.Restore)
+	}
+
 	if tip.stage == restorable {
 		// This case comes first, because restoring an outdated archive repeats values.
-		if tip.cluster != cluster && !s.Attached() && !h.fromNothing {
+		if tip.cluster != cluster && !s.Attached() {
 			e.Hint = "If you have restored or recovered this cluster because that archive is outdated or detached, " +
 				"only drop the table seqd_archive. "
 		}
@@ -216,11 +221,6 @@ func errNoOption(target string) error {
 			"If you are leaving that archive and the data directory is not a copy, run seqd cluster detach.")
 }
 
-var errOtherCluster = errors.New("the archive belongs to another cluster")
-
-// IsUnrelated reports whether Founder.CheckJoin has found the archive of another cluster.
-func IsUnrelated(err error) bool { return errors.Is(err, errOtherCluster) }
-
 // errUnrelated explains why an empty node does not join a cluster.
 func errUnrelated(target, cluster string, tip header) error {
 	e := problem("this node does not join cluster %s, because the archive at %s belongs to cluster %s",
@@ -232,7 +232,6 @@ func errUnrelated(target, cluster string, tip header) error {
 	}
 
 	e.Hint += "If it is the right cluster, correct or remove this node's --archive."
-	e.Cause = errOtherCluster
 	return e
 }
 

@@ -159,6 +159,8 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 			Archive:   n.startup.archive.Load(),
 
 			ExistingCluster: true,
+			Disturbed:       id.ClusterID == "" && n.startup.disturbed.Load(),
+			Nearby:          n.startup.nearby,
 		}, nil
 	}
 

@@ -55,8 +55,8 @@ func Create(ctx context.Context, c Config) (Created, error) {
 	}
 
 	restores := c.Archive.Restore != ""
-	if other := storage.NestedWith(c.DataDir); other != "" && !restores {
-		return Created{}, errNested(c.DataDir, other)
+	if err := checkNotNested(c.DataDir); err != nil && !restores { // Fail before the directory is created.
+		return Created{}, err
 	}
 
 	dir, err := storage.Begin(c.DataDir, c.NodeID)
@@ -68,6 +68,9 @@ func Create(ctx context.Context, c Config) (Created, error) {
 	finish := dir.Finish
 	if !restores {
 		finish = dir.FinishNew
+		if err := checkNotNested(c.DataDir); err != nil { // The directory may have held a blank cluster.
+			return Created{}, err
+		}
 		if by, path := dir.Claim(); by != "" {
 			return Created{}, errCalled(by, path)
 		}
@@ -117,7 +120,13 @@ func (c *Config) seed(ctx context.Context, id storage.Identity) (_ storage.Seed,
 // initialFormat returns the format of a new cluster, which is the newest unless a test needs an older one.
 func (c *Config) initialFormat() uint64 { return cmp.Or(c.base, uint64(c.maxFormat())) }
 
-func errNested(dir, other string) error {
+// checkNotNested returns an error if an empty data directory is above or below one with data.
+func checkNotNested(dir string) error {
+	other := storage.NestedWith(dir)
+	if other == "" {
+		return nil
+	}
+
 	return sqlstate.Errorf(sqlstate.ObjectInUse,
 		"cannot create a cluster in %s, because %s already holds seqd's data, and sequences would return the same values again",
 		storage.Absolute(dir), other).

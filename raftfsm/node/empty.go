@@ -104,7 +104,10 @@ func (e *emptyNode) poll() (filled bool, err error) {
 	if e.vacancy == nil {
 		return false, nil
 	}
-	return e.vacancy.Poll()
+
+	filled, err = e.vacancy.Poll()
+	e.n.startup.disturbed.Store(filled || err != nil)
+	return filled, err
 }
 
 func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
@@ -123,7 +126,7 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 	if v := e.vacancy; v != nil {
 		f.Own.Dir = v.Path()
 		f.Own.Init = n.config.InitCommand
-		f.Own.Nearby = storage.NestedWith(v.Path())
+		f.Own.Nearby = n.startup.nearby
 		f.Own.Disturbed = disturbed
 		f.Own.Release = releaseAdvice(v.ClaimPath())
 		f.Own.Caller, _ = v.Claim(f.Own.Caller) // The next survey tries again to record the caller.

@@ -36,9 +36,9 @@ type seeker interface {
 }
 
 // findCluster returns when the node has joined a cluster, or may serve the one in its data directory.
-func (n *Node) findCluster(ctx context.Context, s seeker) error {
+func (n *Node) findCluster(ctx context.Context, s seeker) (err error) {
 	wait := n.beginWait()
-	defer wait.end()
+	defer func() { wait.end(err == nil) }()
 	defer n.startup.refusal.Store(nil)
 
 	for pause := surveyPauseMin; ; {

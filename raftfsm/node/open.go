@@ -33,6 +33,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 			if n.startup.vacancy, err = storage.Occupy(c.DataDir, n.config.settings()); err != nil {
 				return nil, err
 			}
+			n.startup.nearby = storage.NestedWith(c.DataDir)
 			defer n.startup.vacancy.Close() // A command that has filled the directory waits for this.
 		}
 		err = n.awaitCluster(ctx)
@@ -180,7 +181,7 @@ func (n *Node) becomeReady(ctx context.Context) error {
 	n.startup.undecided.Store(false)
 	if n.config.NonVoter && n.IsVoter() {
 		n.config.Logger.Warn("this node is a voter, because --non-voter applies only when a node joins",
-			"remedy", "remove the node from the cluster, empty its data directory, and start it again")
+			"remedy", "once other nodes have the data, remove this one from the cluster, move its data directory aside, and start it again")
 	}
 
 	return nil

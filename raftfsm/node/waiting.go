@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,20 +23,20 @@ const (
 // startupWait reports why a starting node is waiting.
 type startupWait struct {
 	latest atomic.Pointer[founding.Decision]
-	end    func()
+	end    func(succeeded bool)
 }
 
 // beginWait starts to report what startupWait.update has last received. To stop that, the caller must call the end
-// function of the returned value.
+// function of the returned value once.
 func (n *Node) beginWait() *startupWait {
-	over := make(chan struct{})
+	over := make(chan bool, 1)
 	ended := make(chan struct{})
 	w := &startupWait{}
 	w.update(founding.Decision{Reason: "the node is looking for its cluster"})
-	w.end = sync.OnceFunc(func() {
-		close(over)
+	w.end = func(succeeded bool) {
+		over <- succeeded
 		<-ended
-	})
+	}
 
 	go func() {
 		defer close(ended)
@@ -55,8 +54,8 @@ func (w *startupWait) interrupted(ctx context.Context) error {
 	return fmt.Errorf("%v: %w", d, errors.Join(context.Cause(ctx), d.Cause))
 }
 
-// reportWait logs the state of a wait until over is closed.
-func (n *Node) reportWait(w *startupWait, over <-chan struct{}) {
+// reportWait logs the state of a wait until over delivers its result.
+func (n *Node) reportWait(w *startupWait, over <-chan bool) {
 	began := time.Now()
 	waited := func() string { return time.Since(began).Round(time.Second).String() }
 
@@ -67,7 +66,10 @@ func (n *Node) reportWait(w *startupWait, over <-chan struct{}) {
 	for {
 		select {
 		case <-time.After(firstReportAfter):
-		case <-over:
+		case succeeded := <-over:
+			if !succeeded {
+				return
+			}
 			if !due.IsZero() { // Otherwise "not ready yet" would remain the last word about a healthy node.
 				n.config.Logger.Info("no longer waiting", "waited", waited())
 			}

@@ -53,7 +53,6 @@ func TestRejectedJoinReportsHint(t *testing.T) {
 	reported := make(chan string, 2)
 	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { reported <- what }}}
 	w := n.beginWait()
-	defer w.end()
 
 	rejection := sqlstate.New(sqlstate.ObjectInUse, "it is a member already").WithHint("Remove it.")
 	w.update(rejected(founding.Decision{Reason: "it looks for a cluster"}, errors.Join(errors.New("x"), rejection)))
@@ -65,8 +64,8 @@ func TestRejectedJoinReportsHint(t *testing.T) {
 		t.Error(log.String())
 	}
 
-	w.end()
-	n.beginWait().end() // This wait is too short to report.
+	w.end(true)
+	n.beginWait().end(true) // This wait is too short to report.
 	if got := strings.Count(log.String(), "no longer waiting"); got != 1 {
 		t.Errorf("the log has %d ends of a wait, want 1:\n%s", got, log.String())
 	}

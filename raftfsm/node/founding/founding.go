@@ -178,7 +178,7 @@ func (f Facts) decideAlone(s survey) Decision {
 		return f.called()
 	case kind == Survivor: // It is the intended cluster already, and its other nodes may be gone.
 		return Decision{Action: Keep}
-	case kind == Unused && s.objection != nil:
+	case s.objection != nil && (kind == Unused || s.disturbed):
 		return f.aloneAnd(s.objection)
 	case kind != Restored && len(s.leaderless) > 0:
 		return f.leaderlessRival(s.leaderless[0])
@@ -209,7 +209,8 @@ type survey struct {
 	led        []Peer          // Members of another cluster that know a leader.
 	leaderless []Peer          // Members of another cluster that know none.
 	twin       string          // Address of another process that has this node's identity, or "".
-	objection  error           // An empty node's evidence that an archive which this node lacks is in use.
+	objection  error           // The evidence of a node without a cluster that data may exist.
+	disturbed  bool            // One of those nodes has found files in its directory.
 	silence    error           // The errors of the addresses that did not answer.
 }
 
@@ -222,6 +223,9 @@ func classify(f Facts) survey {
 			s.silence = errors.Join(s.silence, p.Silent)
 		case status.Instance == f.Own.Instance:
 			continue // The address is an alias of this node.
+		case status.Disturbed:
+			s.disturbed = true
+			s.objection = cmp.Or(s.objection, f.objectionOf(p))
 		case status.ClusterID == "":
 			s.empty[status.Node], s.vacant[p.Addr] = true, true
 			s.objection = cmp.Or(s.objection, f.objectionOf(p))

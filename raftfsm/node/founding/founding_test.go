@@ -22,6 +22,7 @@ const (
 	standalone
 	restored
 	recovered
+	disturbed  // A waiting node whose volume, with the old cluster's data, has just been mounted.
 	opening    // A member of the old cluster that has not started Raft.
 	leaderless // A member of the old cluster, which has all three nodes as voters.
 	serving    // The same, while it has a leader.
@@ -78,6 +79,8 @@ func (w world) status(i int) peer.Status {
 	case state.isAlone():
 		s.ClusterID, s.Leader, s.Unused = fmt.Sprint("cluster", i), s.Node, state == initialized
 		s.Nodes = []peer.NodeStatus{{ID: s.Node, Addr: addr(i), Voter: true}}
+	case state == disturbed:
+		s.Disturbed = true
 	case state >= opening:
 		s.ClusterID = "old"
 		for j := 0; j < 3 && state != opening; j++ {
@@ -119,18 +122,6 @@ func (w world) facts(i int) Facts {
 
 var errSilent = errors.New("connection refused")
 
-// decisions returns the decision of each node that needs one.
-func (w world) decisions() map[int]Decision {
-	all := map[int]Decision{}
-	for i, s := range w.nodes {
-		if _, decides := kinds[s]; decides {
-			all[i] = Decide(w.facts(i))
-		}
-	}
-
-	return all
-}
-
 // anySeen reports whether a node that answers node i satisfies the condition.
 func (w world) anySeen(i int, is func(state) bool) bool {
 	return slices.ContainsFunc(others(i), func(j int) bool { return w.sees(i, j) && is(w.nodes[j]) })
@@ -140,12 +131,14 @@ func (w world) anySeen(i int, is func(state) bool) bool {
 func TestEveryCluster(t *testing.T) {
 	seen := map[Action]int{}
 	for w := range worlds(0, 1, 2, 3) {
-		all := w.decisions()
-		for i, d := range all {
-			seen[d.Action]++
-			if broken := w.brokenRule(i, all); broken != "" {
-				t.Fatalf("node %d of %+v: %s, but the decision is %d: %v", i, w, broken, d.Action, d)
-			}
+		if _, decides := kinds[w.nodes[0]]; !decides {
+			continue
+		}
+
+		d := Decide(w.facts(0)) // The worlds are symmetric, so this covers every node.
+		seen[d.Action]++
+		if broken := w.brokenRule(0, d); broken != "" {
+			t.Fatalf("node 0 of %+v: %s, but the decision is %d: %v", w, broken, d.Action, d)
 		}
 	}
 
@@ -155,9 +148,10 @@ func TestEveryCluster(t *testing.T) {
 }
 
 // brokenRule returns a rule that the decision of node i breaks, or "".
-func (w world) brokenRule(i int, all map[int]Decision) string {
-	own, d := w.nodes[i], all[i]
-	keeps := func(j int) bool { return w.nodes[j].isAlone() && all[j].Action == Keep }
+func (w world) brokenRule(i int, d Decision) string {
+	own := w.nodes[i]
+	// The function keeps reports whether both node i and node j keep their clusters.
+	keeps := func(j int) bool { return d.Action == Keep && w.nodes[j].isAlone() && Decide(w.facts(j)).Action == Keep }
 	leads := func(s state) bool { return s.isAlone() || s == serving }
 	hasCluster := func(s state) bool { return !s.isEmpty() }
 
@@ -185,7 +179,7 @@ func (w world) brokenRule(i int, all map[int]Decision) string {
 		"the only data is never to be moved aside": own.hasData() && discardsOwn && !w.anySeen(i, state.hasData),
 		"data is moved aside only on a condition":  own.hasData() && discardsOwn && !conditional,
 		"no remedy deletes a directory":            strings.Contains(d.Remedy, "empty its") || strings.Contains(d.Remedy, "rm "),
-		"seqd init is offered only without a sign of a cluster": strings.HasSuffix(d.Remedy, w.facts(i).Own.Init) !=
+		"seqd init is offered only without a sign of a cluster": strings.HasSuffix(d.Remedy, "seqd init --data-dir "+dir(i)) !=
 			(own == empty && !w.anySeen(i, hasCluster)),
 		"an empty node names its directory": own.isEmpty() && !strings.Contains(d.Reason, dir(i)+EmptyPhrase),
 		"a node that stops has a remedy":    (d.Action == Wait || d.Action == Fail) && d.Remedy == "",
@@ -227,6 +221,9 @@ func TestDecisions(t *testing.T) {
 		{"initialized with that archive", [3]state{initialized},
 			func(f *Facts) { objects(f); f.Archive = "postgres://archive" }, Keep, ""},
 		{"data beside another's archive", [3]state{standalone}, objects, Keep, ""},
+		{"initialized beside a nested node", [3]state{initialized},
+			func(f *Facts) { f.Peers[0].Status.Nearby = "/data" }, Wait, "Correct that node's --data-dir"},
+		{"data beside a nested node", [3]state{standalone}, func(f *Facts) { f.Peers[0].Status.Nearby = "/data" }, Keep, ""},
 		{"initialized and called", [3]state{initialized}, func(f *Facts) { f.Own.Caller = "node x" }, Wait, "called by node x"},
 		{"initialized on a rejoining node", [3]state{initialized, serving, serving}, nil, Fail, dir(0) + " aside"},
 		{"initialized on one of two lost nodes", [3]state{initialized, empty, leaderless}, nil, Wait, "do not run seqd init"},

@@ -74,7 +74,7 @@ func (f Facts) joining(addrs []string) Decision {
 	}
 }
 
-// emptyAnd returns the wait of an empty node for a problem with an archive.
+// emptyAnd returns the wait of an empty node for an objection, or a problem with its archive.
 func (f Facts) emptyAnd(problem error) Decision {
 	e := sqlstate.From(problem)
 	remedy := e.Hint
@@ -102,9 +102,18 @@ func (f Facts) cannotRejoin(s survey) Decision {
 		f.ifElsewhere()+remedy+"If most of the nodes have lost their data, "+hold.Restore+". "+anew)
 }
 
-// objectionOf returns an error if an empty peer has an archive that this node does not name, and that may hold a
-// cluster.
+// objectionOf returns an error if a peer without a cluster knows of data that a new cluster would ignore. That includes
+// an archive which this node does not name.
 func (f Facts) objectionOf(p Peer) error {
+	if p.Status.Disturbed {
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s has found files in its data directory", p.Addr).
+			WithHint("If they are complete, and that node does not continue by itself, restart it.")
+	}
+	if p.Status.Nearby != "" {
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s is empty, but has seqd's data in %s", p.Addr, p.Status.Nearby).
+			WithHint("Correct that node's --data-dir.")
+	}
+
 	a := p.Status.Archive
 	if a == nil || a.Problem == "" || a.Option == f.Archive {
 		return nil
