@@ -51,18 +51,19 @@ func initCluster(c *config.Serve, out, errOut io.Writer) error {
 		return fmt.Errorf("%w\nNo cluster was created. Fix the error, and run seqd init again", err)
 	}
 
-	var created node.Created
-	err = target.Do(func() (err error) {
-		if server, err = checkSameServer(c, server); err == nil {
-			created, err = createCluster(ctx, c, state)
+	return target.Do(func() error {
+		server, err := checkSameServer(c, server)
+		if err != nil {
+			return err
 		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
 
-	return reportInit(c, created, server != nil, out)
+		created, err := createCluster(ctx, c, state)
+		if err != nil {
+			return err
+		}
+
+		return reportInit(c, created, server != nil, out)
+	})
 }
 
 // prepareInit completes the configuration from a waiting server, and returns that server's settings, or nil. It fails
@@ -118,7 +119,7 @@ func createCluster(ctx context.Context, c *config.Serve, state *node.State) (nod
 	if err != nil {
 		return node.Created{}, err
 	}
-	archived.RestoreCommand = waiting.Command(c, "restore")
+	archived.RestoreCommand = waiting.RestoreCommand(c)
 
 	return node.Create(ctx, node.Config{
 		DataDir:      c.DataDir,

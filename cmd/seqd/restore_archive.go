@@ -33,7 +33,7 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 	archived.Restore = c.FromArchive
 	archived.Complete = c.Complete
 	archived.Hold = c.Hold
-	archived.RestoreCommand = waiting.Command(&config.Serve{DataDir: c.DataDir}, "restore")
+	archived.RestoreCommand = waiting.RestoreCommand(&config.Serve{DataDir: c.DataDir, ArchiveFlags: c.ArchiveFlags})
 
 	created, err := node.Create(ctx, node.Config{DataDir: c.DataDir, NodeID: c.NodeID, Archive: archived})
 	if err != nil {

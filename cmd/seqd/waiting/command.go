@@ -32,6 +32,19 @@ func Command(c *config.Serve, name string) string {
 	return strings.Join(words, " ")
 }
 
+// RestoreCommand is like Command for the restore of an archive, but does not rely on a waiting server.
+func RestoreCommand(c *config.Serve) string {
+	command := Command(c, "restore")
+	if _, waits := storage.Waiting(c.DataDir); waits || strings.Contains(command, " --config ") {
+		return command
+	}
+	if connstring.HasPassword(c.Archive) {
+		return command + " --archive URL"
+	}
+
+	return command + " --archive " + phrase.ShellArgument(c.Archive)
+}
+
 // program returns "seqd" if that name leads to this program, and otherwise its path.
 func program() string {
 	self, err := os.Executable()

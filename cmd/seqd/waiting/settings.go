@@ -99,7 +99,11 @@ func In(dir string) (*Settings, error) {
 	}
 
 	s := &Settings{}
-	if err := json.Unmarshal(b, s); err != nil {
+	err := json.Unmarshal(b, s)
+	if _, ok := scram.ParseVerifier(s.Verifier); err == nil && !ok && s.Verifier != "" {
+		err = errors.New("invalid password verifier")
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot read the settings of the server that waits in %s: %w; stop that server, and try again", dir, err)
 	}
 
@@ -227,6 +231,10 @@ func SameCluster(a, b config.Serve) bool {
 
 // ApplyToRestore changes the configuration of seqd restore to that of the server.
 func (s *Settings) ApplyToRestore(own *config.Restore) error {
+	if s.NonVoter {
+		return errors.New("the server that waits in the data directory has --non-voter, so nothing was changed; restore on a voter")
+	}
+
 	c := &comparison{}
 	if own.NodeID != "" {
 		c.given = append(c.given, "node-id")
