@@ -37,9 +37,15 @@ func TestCommitOnItsWayIsNotAnnounced(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		x := newVirtualCluster(t, 3)
 		leader := x.nodes[0]
-		must(t, leader.proposeLease(leader.Term(), nil))
-		synctest.Wait()
-		index := leader.Applied()
+
+		// Another message can tell the follower of a commit by chance.
+		var index uint64
+		for try := 0; try < 10 && x.nodes[1].Applied() >= index; try++ {
+			time.Sleep(time.Millisecond)
+			must(t, leader.proposeLease(leader.Term(), nil))
+			synctest.Wait()
+			index = leader.Applied()
+		}
 
 		x.delay.Store(int64(time.Millisecond))
 		var next sync.WaitGroup
