@@ -45,7 +45,7 @@ func Begin(path, node string) (*Creation, error) {
 	case d.holdsBlank():
 		err = d.forget()
 	default:
-		err = fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory",
+		err = fmt.Errorf("data directory %s is not empty: it holds the data of node %q. To replace that data, stop the server, and move the directory aside",
 			path, peer.NameOf(d.identity.Node))
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 
 	"seqd/protocol/phrase"
 	"seqd/raftfsm/hold"
@@ -38,6 +39,18 @@ func (d *Dir) isCopy() bool {
 	return isOwn && recorded != "" && actual != "" && recorded != actual
 }
 
+// checkOriginal returns an error if the directory is a copy, or if this user has no permission to find that out.
+func (d *Dir) checkOriginal() error {
+	if _, err := os.ReadFile(d.file(originalFile)); errors.Is(err, os.ErrPermission) {
+		return unusableFile(d.file(originalFile), err)
+	}
+	if d.isCopy() {
+		return d.errCopy()
+	}
+
+	return nil
+}
+
 // errCopy lists the ways to continue. The one that can repeat values comes last.
 func (d *Dir) errCopy() error {
 	dir := Absolute(d.path)
@@ -60,6 +73,10 @@ func (d *Dir) markOriginal() error {
 	}
 
 	_, err = fmt.Fprintln(f, d.originalPrefix()+birthTime(tmp))
+	if identity, err := os.Stat(d.file(identityFile)); err == nil && os.Geteuid() == 0 {
+		owner := identity.Sys().(*syscall.Stat_t)
+		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // If this fails, checkOriginal tells the owner what to do.
+	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(tmp))
 	}

@@ -13,6 +13,8 @@ import (
 
 	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/synctrace"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -233,4 +235,23 @@ func TestHintForMovedDirectory(t *testing.T) {
 		wantStart(t, dir)
 		awaitTick(t, dir)
 	}
+}
+
+// A server that root has started once must not leave a file that hides a copy from the directory's owner.
+func TestMarkOfAnotherUser(t *testing.T) {
+	otheruser.Require(t)
+	dir := ports.SocketDir(t)
+	must.OK(t, os.Chmod(dir, 0o777))
+	dir = filepath.Join(dir, "data")
+	otheruser.Do(t, func() { must.OK(t, initialize(dir)) })
+
+	renew(t, dir)
+	otheruser.Do(t, func() { must.OK(t, openAndClose(dir)) })
+
+	must.OK(t, os.Chown(filepath.Join(dir, originalFile), 0, 0))
+	otheruser.Do(t, func() {
+		if err := openAndClose(dir); !errors.Is(err, os.ErrPermission) {
+			t.Errorf("got %v, want a permission error", err)
+		}
+	})
 }
