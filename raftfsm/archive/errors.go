@@ -102,7 +102,7 @@ func (f *Founder) errUsed(v view, tip candidate, d hold.Decision) error {
 			tip.Server, strings.Join(v.silent, ", "))
 	}
 	if f.Restore != "" {
-		e.Message += "; --from-archive names another cluster"
+		e.Message += "; --from-archive names another cluster, and every restore changes the ID, even one that is interrupted near its end"
 	}
 
 	e.Hint = "If that cluster still exists, join it with --join. " +

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
@@ -55,21 +56,28 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 
 // checkMayLeave returns an error unless this node can give up its cluster without losing anything.
 func (n *Node) checkMayLeave(ctx context.Context) error {
+	if !n.life.reached(stageStarted) {
+		return allocator.ErrNotServing
+	}
+
+	// A follower must answer for itself, and not refer the request to its leader.
+	name := n.name(n.identity.Node)
+	if members := len(n.servers()); members > 1 {
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes", name, members).
+			WithHint("Run seqd cluster status to see them. To move the node to another cluster, " +
+				"remove it from this one, and then start it with an empty data directory and --join.")
+	}
 	if _, err := n.awaitServing(ctx); err != nil {
 		return err
 	}
 
-	name := n.name(n.identity.Node)
-	switch members := len(n.servers()); {
+	switch {
 	case n.startup.undecided.Load():
 		return errChoosingCluster
 	case n.config.Alone != nil:
 		return n.config.Alone
 	case n.config.Enter == nil:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
-	case members > 1:
-		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes", name, members).
-			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
 	case !n.Blank():
 		return sqlstate.Errorf(sqlstate.ObjectInUse,
 			"node %s cannot join: objects have been created on it, and joining would delete its data", name).

@@ -160,7 +160,9 @@ func (w world) brokenRule(i int, d Decision) string {
 	otherKeeps := slices.ContainsFunc(others(i), keeps)
 	visibleKeeps := slices.ContainsFunc(others(i), func(j int) bool { return keeps(j) && (w.sees(i, j) || w.sees(j, i)) })
 	discardsOwn := strings.Contains(d.Remedy, dir(i)+" aside")
-	conditional := strings.Contains(d.Remedy, "Only if that cluster has the data")
+	conditional := strings.Contains(d.Remedy, "Only if that cluster has the data") ||
+		(own == restored && strings.Contains(d.Remedy, "If that cluster is serving your clients"))
+	emptiesOthers := strings.Contains(d.Remedy, "with empty data directories") && !strings.Contains(d.Remedy, "Only if it is lost")
 
 	for rule, broken := range map[string]bool{
 		"an empty node joins or waits":            own.isEmpty() && d.Action != Join && d.Action != Wait,
@@ -176,9 +178,10 @@ func (w world) brokenRule(i int, d Decision) string {
 		"by default, only two recoveries form two clusters": waitsForAll && keeps(i) && otherKeeps && own != recovered,
 		"a node serves if all others are empty":             own.isAlone() && allEmpty && !keeps(i),
 
-		"the only data is never to be moved aside": own.hasData() && discardsOwn && !w.anySeen(i, state.hasData),
-		"data is moved aside only on a condition":  own.hasData() && discardsOwn && !conditional,
-		"no remedy deletes a directory":            strings.Contains(d.Remedy, "empty its") || strings.Contains(d.Remedy, "rm "),
+		"the only data is never to be moved aside":               own.hasData() && discardsOwn && !w.anySeen(i, state.hasData),
+		"data is moved aside only on a condition":                own.hasData() && discardsOwn && !conditional,
+		"silent nodes are emptied only if their cluster is lost": emptiesOthers,
+		"no remedy deletes a directory":                          strings.Contains(d.Remedy, "empty its") || strings.Contains(d.Remedy, "rm "),
 		"seqd init is offered only without a sign of a cluster": strings.HasSuffix(d.Remedy, "seqd init --data-dir "+dir(i)) !=
 			(own == empty && !w.anySeen(i, hasCluster)),
 		"an empty node names its directory": own.isEmpty() && !strings.Contains(d.Reason, dir(i)+EmptyPhrase),

@@ -138,10 +138,18 @@ func (f Facts) rival(p Peer) Decision {
 		return d
 	}
 
+	const replace = "stop all nodes of that cluster, move their data directories aside, and start them again, so that they join this node. "
+	const separate = "Do not remove --join unless the clusters are unrelated, because they could return the same values"
+	if f.Own.Kind == Restored { // The backup or the archive still has this node's data.
+		d.Reason += ", and this node has restored data"
+		d.Remedy = "If that cluster is serving your clients, it has newer data: " + f.rejoin() + ". " +
+			"Only if the restored data must replace it, " + replace + separate
+		return d
+	}
+
 	d.Reason += ", and this node has data of its own"
-	d.Remedy = "To keep this node's data, stop all nodes of that cluster, move their data directories aside, and start them again, so that they join this node. " +
-		"Only if that cluster has the data that your clients need, " + f.rejoin() + ". " +
-		"Do not remove --join unless the clusters are unrelated, because they could return the same values"
+	d.Remedy = "To keep this node's data, " + replace +
+		"Only if that cluster has the data that your clients need, " + f.rejoin() + ". " + separate
 	return d
 }
 
@@ -185,16 +193,24 @@ func twinRuns(addr string) Decision {
 	}
 }
 
+// startOthers is the remedy while nodes are silent. They may have the only data, so the operator must not empty them.
+const startOthers = "Start the other nodes as they are, and do not empty their data directories. Those without data join this node."
+
 func (f Facts) awaitingOthers(s survey, expected int) Decision {
-	remedy := "Start the other nodes with empty data directories, so that they join this node."
-	if f.Own.Kind == Standalone {
+	remedy := startOthers
+	switch f.Own.Kind {
+	case Unused:
+		remedy += " If one of them has data, seqd init was a mistake: " + f.rejoin() + "."
+	case Standalone:
 		remedy += " To run this node standalone instead, remove --join."
 	}
+
 	return wait(fmt.Sprintf("%s, and is waiting for the nodes in --join: %d of %d have answered",
 		isAlone, len(s.empty), expected-1), remedy)
 }
 
 func (f Facts) oldClusterMayRun(addrs []string) Decision {
 	return wait("this node has restored data, and the old cluster may still be running at "+strings.Join(addrs, ", "),
-		"Start a node with an empty data directory at each of these addresses, or remove them from --join and lower any --bootstrap-expect.")
+		"Start the nodes at these addresses. If the old cluster then serves, it has newer data than this node. "+
+			"Only if it is lost, start them with empty data directories, or remove them from --join and lower any --bootstrap-expect.")
 }
