@@ -50,7 +50,8 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 		text += fmt.Sprintf("The new cluster starts on hold, because %s: %s.\nTo end the hold, %s.\n",
 			d.Reason, hold.Effect, hold.Remedy)
 	case d.Proven:
-		text += fmt.Sprintf("Nothing was lost, because %s. The new cluster is on hold only if the lost one was.\n", d.Reason)
+		text += fmt.Sprintf("The restore has added no hold, because %s.\n"+
+			"If the lost cluster has served since, as after a detach, the archive is outdated: %s.\n", d.Reason, hold.Restore)
 	default:
 		text += fmt.Sprintf("WARNING: the restore has added no hold, although %s.\n"+
 			"Unless you know that the archive is complete, add a hold: %s.\n", d.Reason, hold.Restore)

@@ -32,6 +32,14 @@ func Command(c *config.Serve, name string) string {
 	return strings.Join(words, " ")
 }
 
+// InitCommand is like Command for seqd init, and includes any step that must come first.
+func InitCommand(c *config.Serve) string {
+	if c.ExistingCluster {
+		return "remove the setting existing-cluster, restart the server, and run " + Command(c, "init")
+	}
+	return Command(c, "init")
+}
+
 // RestoreCommand is like Command for the restore of an archive, but does not rely on a waiting server.
 func RestoreCommand(c *config.Serve) string {
 	command := Command(c, "restore")

@@ -28,7 +28,7 @@ func Find(ctx context.Context, dir string, at config.Addresses) (*Settings, erro
 		return s, err
 	}
 
-	said := askNode(ctx, at.Cluster)
+	said := cmp.Or(askNode(ctx, at.Cluster).Health, &peer.Health{}).Detail
 	if !strings.Contains(said, founding.EmptyPhrase) {
 		said = askAsClient(ctx, at.Client)
 	}
@@ -42,10 +42,21 @@ func Find(ctx context.Context, dir string, at config.Addresses) (*Settings, erro
 		"Pass --data-dir with the directory that you mean. The server says:\n%s", storage.Absolute(dir), said)
 }
 
-// askNode returns why the node at a cluster port without TLS is unavailable, or "".
-func askNode(ctx context.Context, addr string) string {
+// CheckNoneServes returns an error if a server at the given addresses has a cluster. A second cluster for the same
+// address would repeat its IDs when the server is next started with dir.
+func CheckNoneServes(ctx context.Context, dir string, at config.Addresses) error {
+	if status := askNode(ctx, at.Cluster); status.ClusterID != "" {
+		return fmt.Errorf("the server at %s already has cluster %s, in another directory than %s, so nothing was changed.\n"+
+			"To create a cluster for a second server, pass that server's --listen or --data-dir",
+			at.Cluster, status.ClusterID, storage.Absolute(dir))
+	}
+	return nil
+}
+
+// askNode returns the status of the node at a cluster port without TLS. It is empty if there is none.
+func askNode(ctx context.Context, addr string) (status peer.Status) {
 	if addr == "" {
-		return ""
+		return status
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -53,12 +64,12 @@ func askNode(ctx context.Context, addr string) string {
 
 	t, err := peer.Dialer(peer.Config{Identity: func() peer.Identity { return peer.Identity{} }})
 	if err != nil {
-		return ""
+		return status
 	}
 	defer t.Close()
 
-	status, _ := t.Admin(addr).StatusBrief(ctx) // An error leaves the status empty.
-	return cmp.Or(status.Health, &peer.Health{}).Detail
+	status, _ = t.Admin(addr).StatusBrief(ctx) // An error leaves the status empty.
+	return status
 }
 
 // askAsClient returns why the server at a client port rejects a login, or "".

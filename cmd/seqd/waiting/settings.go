@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -93,6 +94,10 @@ func targetOf(url string) string {
 
 // In returns the settings of the server that waits in a data directory, or nil if there is none.
 func In(dir string) (*Settings, error) {
+	if _, err := os.ReadDir(dir); errors.Is(err, os.ErrPermission) {
+		return nil, fmt.Errorf("%w; run the command as the server's user, or with sudo", err)
+	}
+
 	b, waits := storage.Waiting(dir)
 	if !waits {
 		return nil, nil

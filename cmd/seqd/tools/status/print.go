@@ -24,7 +24,9 @@ func (v *View) Print(out io.Writer) error {
 	committed := fmt.Sprint(v.Commit)
 	applied := fmt.Sprint(v.Applied)
 	format := fmt.Sprint(max(1, v.Format))
-	if v.ClusterID != "" && v.Commit == 0 {
+	if v.ClusterID == "" {
+		format = "none yet"
+	} else if v.Commit == 0 {
 		// After a restart, a node replays its Raft log only when a leader has told it which entries are committed.
 		committed = "unknown until this node hears from a leader"
 		applied = "unknown"

@@ -22,7 +22,7 @@ term:        0
 committed:   0
 applied:     0
 lease:       none
-format:      1 (this node supports up to 1)
+format:      none yet (this node supports up to 1)
 as seen by:  n3
 `},
 		{peer.Status{ClusterID: "abc", Node: "n3", Term: 7, Version: 3,
