@@ -124,7 +124,7 @@ func Translate(c Container) (Plan, error) {
 	case command == "init":
 		args, err = t.forInit(args)
 	case command == "restore" || (command == "cluster" && slices.Contains(args, "recover")):
-		err = t.chooseDataDir(false)
+		err = t.chooseDataDir(toRestore)
 	}
 
 	t.Plan.Args = append([]string{"seqd"}, args...)
@@ -170,13 +170,13 @@ func (t *translator) forServer(args []string) ([]string, error) {
 	}
 
 	// Nodes with --join would each create a cluster of their own, and then none would serve.
-	creates := t.Name == TestName && !t.given("join")
-	err = t.chooseDataDir(creates)
-	if creates {
-		_, flags := splitCommand(args)
-		t.Init = slices.Concat([]string{"init"}, flags, []string{"--data-dir", t.DataDir})
+	if t.Name != TestName || t.given("join") {
+		return args, t.chooseDataDir(toServe)
 	}
 
+	err = t.chooseDataDir(toCreate)
+	_, flags := splitCommand(args)
+	t.Init = slices.Concat([]string{"init"}, flags, []string{"--data-dir", t.DataDir})
 	return args, err
 }
 
@@ -185,7 +185,7 @@ func (t *translator) forServer(args []string) ([]string, error) {
 func (t *translator) forInit(args []string) ([]string, error) {
 	args, err := t.translateOptions(args)
 	if err == nil {
-		err = t.chooseDataDir(true)
+		err = t.chooseDataDir(toCreate)
 	}
 	if err != nil {
 		return nil, err

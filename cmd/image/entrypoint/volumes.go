@@ -126,7 +126,7 @@ func (t *translator) showDataToEphemeral() error {
 	}
 
 	other := *t // Its notes do not apply to a server that stores nothing.
-	dir, err := other.findDataDir(other.volumes(), true)
+	dir, err := other.findDataDir(other.volumes(), toServe)
 	if err != nil {
 		return fmt.Errorf("--ephemeral: %w, and remove --ephemeral and SEQD_EPHEMERAL. For a temporary server, mount no such volume", err)
 	}
@@ -137,12 +137,21 @@ func (t *translator) showDataToEphemeral() error {
 	return nil
 }
 
-// chooseDataDir selects the data directory. The parameter "creates" is true if an empty one gets a new cluster.
-func (t *translator) chooseDataDir(creates bool) (err error) {
+// purpose says what happens to a data directory that is empty.
+type purpose uint8
+
+const (
+	toServe   purpose = iota // A server waits there, and offers seqd init.
+	toCreate                 // It gets a new cluster.
+	toRestore                // It gets restored data, so older data nearby is expected.
+)
+
+// chooseDataDir selects the data directory. It fails if a new cluster could take the place of data on a volume.
+func (t *translator) chooseDataDir(p purpose) (err error) {
 	volumes := t.volumes()
 	dir := t.givenDataDir()
 	if dir == "" {
-		if dir, err = t.findDataDir(volumes, creates); err != nil {
+		if dir, err = t.findDataDir(volumes, p); err != nil {
 			return err
 		}
 		if dir != DataDir {
@@ -160,10 +169,20 @@ func (t *translator) chooseDataDir(creates bool) (err error) {
 
 	onVolume := onAny(dir, volumes) || (onAny(dir, t.Mounts) && !within(dir, DataDir))
 	for _, v := range volumes {
-		if t.exists(path.Join(v, pointerFile)) {
-			t.note("warning: an earlier container kept its data outside the volume at %s. "+
-				"Mount that data at %s, or restore it, because a new cluster would repeat its IDs", v, dir)
-		} else if !onVolume {
+		pointer := path.Join(v, pointerFile)
+		elsewhere := fmt.Sprintf("an earlier container kept its data outside the volume at %s. "+
+			"Mount that data at %s, or restore it, because a new cluster would repeat its IDs", v, dir)
+
+		switch {
+		case t.exists(pointer) && p == toCreate:
+			return fmt.Errorf("%s. To start without that data, delete %s", elsewhere, pointer)
+		case t.exists(pointer):
+			t.note("warning: %s", elsewhere)
+		case onVolume:
+		case p != toRestore && (t.holdsData(v) || t.dataBelow([]string{v}) != ""):
+			return fmt.Errorf("the volume at %s holds seqd's data, but the data directory %s is not on it; "+
+				"correct --data-dir, or the place at which the volume is mounted", v, dir)
+		default:
 			t.note("warning: the data directory %s is not on the volume at %s. To use that volume, pass --data-dir %[2]s",
 				dir, v)
 		}
@@ -173,7 +192,7 @@ func (t *translator) chooseDataDir(creates bool) (err error) {
 }
 
 // findDataDir returns the directory that holds the data, or else the directory in which to create it.
-func (t *translator) findDataDir(volumes []string, creates bool) (string, error) {
+func (t *translator) findDataDir(volumes []string, p purpose) (string, error) {
 	// The places in which earlier releases looked, in their order.
 	known := []string{DataDir, PostgresDataDir}
 	if t.DropIn && t.pgdata() != "" {
@@ -210,7 +229,7 @@ func (t *translator) findDataDir(volumes []string, creates bool) (string, error)
 	if other := t.dataBelow(volumes); other != "" {
 		problem := fmt.Errorf("%s holds seqd's data, but the data directory is %s; pass --data-dir with the directory to use",
 			other, wanted)
-		if creates {
+		if p != toRestore {
 			return "", problem
 		}
 		t.note("warning: %v", problem)

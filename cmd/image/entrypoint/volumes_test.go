@@ -42,7 +42,9 @@ func TestVolumes(t *testing.T) {
 		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, dir: pg18, warns: unused + PostgresDataDir},
 		{env: dropIn + "PGDATA=/d", mount: "/d/data", dir: "/d", warns: unused + "/d/data"},
 		{args: "postgres -D /d", mount: pg18, dir: "/d", warns: unused + pg18},
-		{args: "--data-dir=/d", mount: pg18, files: pg18 + id, dir: DataDir, warns: unused + pg18},
+		{args: "--data-dir=/d", mount: pg18, files: pg18 + id, fails: "is not on it"},
+		{args: "init --data-dir=/d", mount: pg18, files: pg18 + id, fails: "is not on it"},
+		{args: "restore f --data-dir=/d", mount: pg18, files: pg18 + id, dir: DataDir, warns: unused + pg18},
 		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b", dir: DataDir},
 		// A server has waited on the volume.
 		{mount: home + "/mine", files: home + "/mine/waiting", dir: home + "/mine"},
@@ -59,11 +61,12 @@ func TestVolumes(t *testing.T) {
 		{mount: home + "/root", files: home + "/root" + id, dir: home + "/root"},
 		{args: "init", mount: home + "/a", files: home + "/a/old" + id, fails: "holds seqd's data"},
 		{args: "init", mount: home, files: pg18 + id, fails: pg18 + " holds seqd's data"},
-		{mount: home, files: pg18 + id, dir: PostgresDataDir, warns: pg18 + " holds seqd's data"},
+		{mount: home, files: pg18 + id, fails: pg18 + " holds seqd's data"},
 		{args: "restore f", mount: home, files: home + "/old" + id, dir: PostgresDataDir, warns: "holds seqd's data"},
 		// An earlier release has ignored the volume.
 		{mount: pg18, files: DataDir + id + " " + pg18 + "/" + pointerFile, dir: DataDir},
 		{mount: pg18, files: pg18 + "/" + pointerFile, dir: pg18, warns: "an earlier container"},
+		{args: "init", mount: pg18, files: pg18 + "/" + pointerFile, fails: "an earlier container"},
 		{mount: pg18, files: DataDir + id + " " + pg18 + id, fails: "hold seqd's data"},
 		{mount: PostgresDataDir, files: DataDir + id + " " + PostgresDataDir + id, dir: PostgresDataDir},
 	} {
