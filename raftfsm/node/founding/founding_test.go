@@ -181,6 +181,7 @@ func (w world) brokenRule(i int, d Decision) string {
 		"the only data is never to be moved aside":               own.hasData() && discardsOwn && !w.anySeen(i, state.hasData),
 		"data is moved aside only on a condition":                own.hasData() && discardsOwn && !conditional,
 		"silent nodes are emptied only if their cluster is lost": emptiesOthers,
+		"no remedy covers nodes that it has not seen":            strings.Contains(strings.ToLower(d.Remedy), "all other nodes"),
 		"no remedy deletes a directory":                          strings.Contains(d.Remedy, "empty its") || strings.Contains(d.Remedy, "rm "),
 		"seqd init is offered only without a sign of a cluster": strings.HasSuffix(d.Remedy, "seqd init --data-dir "+dir(i)) !=
 			(own == empty && !w.anySeen(i, hasCluster)),

@@ -111,7 +111,7 @@ func (f Facts) objectionOf(p Peer) error {
 	}
 	if p.Status.Nearby != "" {
 		return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s is empty, but has seqd's data in %s", p.Addr, p.Status.Nearby).
-			WithHint("Correct that node's --data-dir.")
+			WithHint("Correct that node's --data-dir, and restart it.")
 	}
 
 	a := p.Status.Archive
@@ -157,7 +157,8 @@ func (f Facts) rival(p Peer) Decision {
 func (f Facts) unusedRival(p Peer) Decision {
 	if f.Own.Kind == Unused {
 		return wait("seqd init has created separate clusters on this node and on the node at "+p.Addr,
-			"Run seqd init on one node only. On all other nodes, stop the server, move the data directory aside, and start it again")
+			"Run seqd init on one node only. Stop one of these two nodes, move its data directory aside, and start it again. "+
+				"Leave the other nodes as they are, because they may have data")
 	}
 	return wait("this node has data, and the node at "+p.Addr+" has another cluster that has not been used",
 		"Stop that node, move its data directory aside, and start it again with --join, so that it joins this node")

@@ -192,3 +192,12 @@ func TestClusterWithArchiveIsNotBlank(t *testing.T) {
 		}
 	}
 }
+
+func TestBlankClusterIsNoNeighbor(t *testing.T) {
+	all := released(t)
+	for name, isData := range map[string]bool{"blank": false, "sequence": true} {
+		if got := NestedWith(filepath.Join(all, name, "data")); (got != "") != isData {
+			t.Errorf("below %s, NestedWith returned %q", name, got)
+		}
+	}
+}

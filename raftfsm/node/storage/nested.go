@@ -54,11 +54,11 @@ func dataBelow(path string) string {
 }
 
 // holdsData reports whether dir is a data directory. It requires two files, because other programs use each name too.
-// It reads neither, because they may be damaged or belong to another user.
+// They may be damaged or belong to another user, but a blank cluster does not count.
 func holdsData(dir string) bool {
 	_, noIdentity := os.Stat(filepath.Join(dir, identityFile))
 	_, noLog := os.Stat(filepath.Join(dir, logFile))
-	return noIdentity == nil && noLog == nil
+	return noIdentity == nil && noLog == nil && HoldsCluster(dir)
 }
 
 // isScratch reports whether dir holds the temporary clusters of seqd bench or seqd trial. A data directory may be the
