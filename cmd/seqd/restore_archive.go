@@ -33,7 +33,11 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 	archived.Restore = c.FromArchive
 	archived.Complete = c.Complete
 	archived.Hold = c.Hold
-	archived.RestoreCommand = waiting.RestoreCommand(&config.Serve{DataDir: c.DataDir, ArchiveFlags: c.ArchiveFlags})
+	archived.RestoreCommand = waiting.RestoreCommand(&config.Serve{
+		DataDir:      c.DataDir,
+		ClusterFlags: config.ClusterFlags{NodeID: c.NodeID},
+		ArchiveFlags: c.ArchiveFlags,
+	})
 
 	created, err := node.Create(ctx, node.Config{DataDir: c.DataDir, NodeID: c.NodeID, Archive: archived})
 	if err != nil {
@@ -57,6 +61,6 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 			"Unless you know that the archive is complete, add a hold: %s.\n", d.Reason, hold.Restore)
 	}
 
-	_, err = io.WriteString(out, text+"A waiting server continues by itself. Start all other nodes with empty data directories.\n")
+	_, err = io.WriteString(out, text+"A waiting server continues by itself. On the other nodes, move any old data aside, and keep it until the restore is finished.\n")
 	return err
 }

@@ -228,3 +228,17 @@ func TestClusterJoinOfWaitingNode(t *testing.T) {
 	s.await("ready:").expect("", "", nextOrder, "2")
 	start(t, "", "init", "--data-dir", data).exits(1, "already holds a cluster")
 }
+
+// A new user has only one terminal, and stops the server in order to paste its command.
+func TestCommandWorksAfterServerHasStopped(t *testing.T) {
+	t.Parallel()
+
+	home := files(t, map[string]string{"password": password})
+	args := []string{"--node-id", "one", "--password-file", "password", "--init", orders(t)}
+	s := startIn(t, home, "", args...)
+	command := commandAfter(t, s.remedy("first start"), "create the cluster: ")
+	s.stop()
+
+	paste(t, command).exits(0, "Now start the server")
+	startIn(t, home, "", args...).await("ready:").expect("", password, nextOrder, "1")
+}

@@ -11,7 +11,8 @@ func TestEphemeralServerHidesDataDir(t *testing.T) {
 		want            bool
 	}{
 		{"true", "", true},
-		{"true", "--listen 127.0.0.1:5444", false},
+		{"true", "--listen 127.0.0.1:5444", true},
+		{"true", "--ephemeral", false},
 		{"true", "--listen 127.0.0.1:5444 --data-dir data", true},
 		{"", "--ephemeral", false},
 		{"", "--ephemeral --data-dir data", true},

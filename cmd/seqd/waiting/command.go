@@ -22,6 +22,9 @@ func Command(c *config.Serve, name string) string {
 		return "sudo " + strings.Join(words, " ") // The command reads the service's file by itself.
 	}
 
+	if c.ExecPrefix == "" {
+		words = append(words, flags(c, name)...)
+	}
 	if c.ConfigFile != "" && connstring.HasPassword(c.Archive) { // Settings lacks such a URL.
 		words = append(words, "--config", phrase.ShellPath(storage.Absolute(c.ConfigFile)))
 		if c.ExecPrefix == "" { // The file may have relative paths.
@@ -30,6 +33,33 @@ func Command(c *config.Serve, name string) string {
 	}
 
 	return strings.Join(words, " ")
+}
+
+// flags returns the settings that a command needs if the operator stops the server in order to paste it. Any client can
+// see them, so they do not include the archive's URL.
+func flags(c *config.Serve, command string) (words []string) {
+	add := func(flag, value string) {
+		if value != "" {
+			words = append(words, "--"+flag, phrase.ShellArgument(value))
+		}
+	}
+
+	add("node-id", c.NodeID)
+	if command != "init" {
+		return words
+	}
+
+	add("superuser", c.Superuser)
+	add("database", c.Database)
+	add("locale", c.Locale)
+	if info, err := os.Stat(c.PasswordFile); err == nil && info.Mode().IsRegular() { // A pipe can be read only once.
+		add("password-file", storage.Absolute(c.PasswordFile))
+	}
+	for _, path := range absolute(c.Init) {
+		add("init", path)
+	}
+
+	return words
 }
 
 // InitCommand is like Command for seqd init, and includes any step that must come first.
