@@ -170,6 +170,8 @@ func testInitBeside(t *testing.T, i *image) {
 		t.Errorf("the container is healthy, or has run its script:\n%s", log)
 	}
 
+	c.expect(2, "an earlier container", "seqd", "init")
+	must.OK(t, os.Remove(filepath.Join(mounts[0].from, "seqd-data-is-elsewhere")))
 	c.expect(0, " in "+dir+",", "seqd", "init")
 	c.awaitLog(postgresReady, 2).nextval("1")
 	c.expect(1, "already holds a cluster", "seqd", "init")
