@@ -3,18 +3,15 @@ package monitoring
 import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // archiveFails gives an existing server an archive that it may not create at first. It then stops PostgreSQL.
 func archiveFails(j *job) {
 	pg := pgserver.ForTest(j, pgserver.Options{Fsync: true})
-	dir := j.TempDir()
 	superuser := sqltest.Connect(j, pg.DSN("postgres"))
 	superuser.Exec("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
-	must.OK(j, seqdserver.ForTest(j, seqdserver.Options{DataDir: dir}).Stop())
-	s := j.serveCopy(dir, "--archive", "postgres://guest@"+pg.Addr()+"/postgres")
+	s := j.serveCopy(j.newCluster(), "--archive", "postgres://guest@"+pg.Addr()+"/postgres")
 	j.fires(alert{"SeqdArchiveDetached", "is not attached to its archive"}, alert{
 		"SeqdArchiveProblem",
 		"has a problem with the archive",
