@@ -78,8 +78,6 @@ func prepareInit(ctx context.Context, c *config.Serve) (*waiting.Settings, error
 	server, err := waiting.Find(ctx, c.DataDir, c.Beside)
 	if server != nil {
 		err = server.ApplyToInit(c)
-	} else if err == nil {
-		err = waiting.CheckNoneServes(ctx, c.DataDir, c.Beside)
 	}
 
 	switch {

@@ -112,8 +112,6 @@ func TestOtherWorkingDirectory(t *testing.T) {
 
 	startIn(t, home, "", "init", "--listen", s.addr).exits(0, "continues by itself")
 	s.await("ready:").expect("", "", nextOrder, "1")
-	startIn(t, other, "", "init", "--cluster-listen", node).exits(1, "already has cluster", "--data-dir")
-	startIn(t, other, "", "init", "--cluster-listen", node, "--data-dir", "second").exits(0, "Now start the server")
 	s.stop()
 
 	startIn(t, other, "").await(filepath.Join(other, "seqd-data") + " is empty").neverServed().stop()

@@ -1,7 +1,6 @@
 package waiting
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +27,10 @@ func Find(ctx context.Context, dir string, at config.Addresses) (*Settings, erro
 		return s, err
 	}
 
-	said := cmp.Or(askNode(ctx, at.Cluster).Health, &peer.Health{}).Detail
-	if !strings.Contains(said, founding.EmptyPhrase) {
+	var said string
+	if health := askNode(ctx, at.Cluster).Health; health != nil {
+		said = health.Detail
+	} else { // A server that is not waiting logs this attempt, so it comes last.
 		said = askAsClient(ctx, at.Client)
 	}
 
@@ -40,17 +41,6 @@ func Find(ctx context.Context, dir string, at config.Addresses) (*Settings, erro
 
 	return nil, fmt.Errorf("this command would write to %s, but a server with the same address waits in another directory, so nothing was changed. "+
 		"Pass --data-dir with the directory that you mean. The server says:\n%s", storage.Absolute(dir), said)
-}
-
-// CheckNoneServes returns an error if a server at the given addresses has a cluster. A second cluster for the same
-// address would repeat its IDs when the server is next started with dir.
-func CheckNoneServes(ctx context.Context, dir string, at config.Addresses) error {
-	if status := askNode(ctx, at.Cluster); status.ClusterID != "" {
-		return fmt.Errorf("the server at %s already has cluster %s, in another directory than %s, so nothing was changed.\n"+
-			"To create a cluster for a second server, pass that server's --listen or --data-dir",
-			at.Cluster, status.ClusterID, storage.Absolute(dir))
-	}
-	return nil
 }
 
 // askNode returns the status of the node at a cluster port without TLS. It is empty if there is none.
