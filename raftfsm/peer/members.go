@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -41,6 +42,13 @@ func splitTarget(target raft.ServerAddress) (id, addr string) {
 	return string(target[:i]), string(target[i+1:])
 }
 
+// emptyNodeKept is how long a member keeps a connection to a node without a cluster. It cannot tell whether that node is
+// the right one, because it does not know its ID. Two members that reach it at each other's address could otherwise
+// never confirm a leader, and the node could never join.
+const emptyNodeKept = 3 * time.Second
+
+var errEmptyNode = errors.New("the node had no cluster when the connection was opened")
+
 // dialForCalls opens a connection for a Client, unless the wrong member answers. A Client would otherwise keep that
 // connection even after the address has been corrected. It skips the first check if the answering node has no cluster
 // ID.
@@ -48,7 +56,13 @@ func splitTarget(target raft.ServerAddress) (id, addr string) {
 // The caller must repeat the returned check from time to time, because a starting node does not know the members yet.
 func (t *Transport) dialForCalls(addr string, s StreamType) (_ net.Conn, check func() error, _ error) {
 	conn, other, err := t.handshake(addr, s, handshakeTimeout)
-	check = func() error { return t.checkMember(addr, other.NodeID) }
+	opened := time.Now()
+	check = func() error {
+		if other.ClusterID == "" && t.members.Load() != nil && time.Since(opened) > emptyNodeKept {
+			return errEmptyNode
+		}
+		return t.checkMember(addr, other.NodeID)
+	}
 	if err == nil && other.ClusterID != "" {
 		err = check()
 		if err != nil {

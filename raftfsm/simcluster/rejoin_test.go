@@ -158,6 +158,26 @@ func TestJoinAfterRedirect(t *testing.T) {
 	})
 }
 
+// TestMembersAreRedirectedToEmptyNode makes the two remaining members reach an empty node at each other's address. They
+// do not know that node, so they cannot see that it is the wrong one. The cluster must recover once the addresses are
+// corrected, although the node can join only afterward.
+func TestMembersAreRedirectedToEmptyNode(t *testing.T) {
+	script := func(n *nemesis) {
+		c := n.c
+		a, b, joiner := c.members[0].addr, c.members[1].addr, c.members[2]
+		c.net.redirect(joiner.addr, link{a, b}, link{b, a}, link{joiner.addr, a}, link{joiner.addr, b})
+		n.wipe(joiner)
+		c.net.reset(a, b)
+		c.net.reset(b, a)
+		n.outlastFailover()
+		c.net.redirect("", link{a, b}, link{b, a}, link{joiner.addr, a}, link{joiner.addr, b})
+	}
+
+	runSeeds(t, 2, 2, func(seed uint64) *runResult {
+		return simulate(t, seed, options{adjust: rejoining, script: script})
+	})
+}
+
 // TestReplacedVolumeReturns gives a member its old volume back, after its successor has acknowledged values that the
 // third member lacks. Those two must not form a quorum, and the old volume must learn that it was removed.
 func TestReplacedVolumeReturns(t *testing.T) {
