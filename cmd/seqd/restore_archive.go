@@ -61,6 +61,6 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 			"Unless you know that the archive is complete, add a hold: %s.\n", d.Reason, hold.Restore)
 	}
 
-	_, err = io.WriteString(out, text+"A waiting server continues by itself. On the other nodes, move any old data aside, and keep it until the restore is finished.\n")
+	_, err = io.WriteString(out, text+"A waiting server continues by itself. Stop any other node that has old data, move that aside, and start the node again.\n")
 	return err
 }

@@ -125,7 +125,7 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 	f.Own.Release = releaseAdvice("")
 	if v := e.vacancy; v != nil {
 		f.Own.Dir = v.Path()
-		f.Own.Init = n.config.InitCommand
+		f.Own.Init, f.Own.BeforeInit = n.config.InitCommand, n.config.BeforeInit
 		f.Own.Nearby = n.startup.nearby
 		f.Own.Disturbed = disturbed
 		f.Own.Release = releaseAdvice(v.ClaimPath())

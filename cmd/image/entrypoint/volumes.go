@@ -175,7 +175,7 @@ func (t *translator) chooseDataDir(p purpose) (err error) {
 
 		switch {
 		case t.exists(pointer) && p == toCreate:
-			return fmt.Errorf("%s. To start without that data, delete %s", elsewhere, pointer)
+			return fmt.Errorf("%s. To start without that data, use a new volume", elsewhere)
 		case t.exists(pointer):
 			t.note("warning: %s", elsewhere)
 		case onVolume:
@@ -227,7 +227,8 @@ func (t *translator) findDataDir(volumes []string, p purpose) (string, error) {
 	}
 
 	if other := t.dataBelow(volumes); other != "" {
-		problem := fmt.Errorf("%s holds seqd's data, but the data directory is %s; pass --data-dir with the directory to use",
+		problem := fmt.Errorf("%s holds seqd's data, but the data directory is %s; pass --data-dir with the directory to use, "+
+			"or use a new volume if you have moved that data aside",
 			other, wanted)
 		if p != toRestore {
 			return "", problem

@@ -52,22 +52,42 @@ func flags(c *config.Serve, command string) (words []string) {
 	add("superuser", c.Superuser)
 	add("database", c.Database)
 	add("locale", c.Locale)
-	if info, err := os.Stat(c.PasswordFile); err == nil && info.Mode().IsRegular() { // A pipe can be read only once.
-		add("password-file", storage.Absolute(c.PasswordFile))
-	}
+	add("password-file", reusablePasswordFile(c))
 	for _, path := range absolute(c.Init) {
 		add("init", path)
+	}
+	for _, assignment := range c.Set {
+		if len(c.Init) > 0 { // Only the scripts use these defaults.
+			add("set", assignment)
+		}
 	}
 
 	return words
 }
 
-// InitCommand is like Command for seqd init, and includes any step that must come first.
-func InitCommand(c *config.Serve) string {
-	if c.ExistingCluster {
-		return "remove the setting existing-cluster, restart the server, and run " + Command(c, "init")
+// BeforeInit returns what the operator must do in order to use the command for seqd init, or "".
+func BeforeInit(c *config.Serve) string {
+	oneTerminal := c.ExecPrefix == "" && config.ServiceUserFor(c.DataDir) == ""
+	switch {
+	case c.ExistingCluster:
+		return "restart this server without existing-cluster"
+	case oneTerminal && c.Password != "" && reusablePasswordFile(c) == "":
+		return "keep this server running so that it can pass on its password"
 	}
-	return Command(c, "init")
+
+	return ""
+}
+
+// reusablePasswordFile returns the path of --password-file if another process can read the same password there.
+func reusablePasswordFile(c *config.Serve) string {
+	path := storage.Absolute(c.PasswordFile)
+	info, err := os.Stat(path)
+	isDescriptor := path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/")
+	if err != nil || !info.Mode().IsRegular() || isDescriptor {
+		return ""
+	}
+
+	return path
 }
 
 // RestoreCommand is like Command for the restore of an archive, but does not rely on a waiting server.

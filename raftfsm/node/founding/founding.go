@@ -65,10 +65,11 @@ type Own struct {
 
 	// The remaining fields apply to an empty node.
 
-	Init      string // The command line of seqd init for this node.
-	Nearby    string // A data directory above or below Dir, or "".
-	Disturbed error  // Why the directory can no longer be used without a restart, or nil.
-	Archived  error  // Why the archive permits no new cluster, or nil.
+	Init       string // The command line of seqd init for this node.
+	BeforeInit string // What the operator must do first, or "".
+	Nearby     string // A data directory above or below Dir, or "".
+	Disturbed  error  // Why the directory can no longer be used without a restart, or nil.
+	Archived   error  // Why the archive permits no new cluster, or nil.
 }
 
 // Peer is the answer from an address in --join.

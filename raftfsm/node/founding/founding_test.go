@@ -214,6 +214,7 @@ func TestDecisions(t *testing.T) {
 		{"old release", [3]state{empty, serving}, func(f *Facts) { f.Incompatible = errors.New("too old") }, Fail, "too old"},
 		{"files copied in", [3]state{empty, serving}, func(f *Facts) { f.Own.Disturbed = errors.New("data") }, Wait, "Restart"},
 		{"data nearby", [3]state{}, func(f *Facts) { f.Own.Nearby = "/data" }, Wait, "/data holds seqd's data"},
+		{"a step before init", [3]state{}, func(f *Facts) { f.Own.BeforeInit = "wait" }, Wait, "start, wait, and create"},
 		{"ephemeral", [3]state{}, func(f *Facts) { f.Own.Dir = "" }, Wait, "one ephemeral node without --join"},
 		{"used archive", [3]state{emptyCalled, leaderless}, func(f *Facts) { f.Own.Archived = used }, Wait, "Restore it."},
 		{"used archive, but a leader", [3]state{empty, serving}, func(f *Facts) { f.Own.Archived = used }, Join, addr(1)},

@@ -45,6 +45,10 @@ func (f Facts) nothingFound() Decision {
 		others += "If an archive has it, check that --archive names that database. "
 	}
 	lost := "If it is lost, " + hold.Restore + ". "
+	first := "If this is the first start, "
+	if f.Own.BeforeInit != "" {
+		first += f.Own.BeforeInit + ", and "
+	}
 
 	switch {
 	case f.Own.Dir == "":
@@ -55,10 +59,10 @@ func (f Facts) nothingFound() Decision {
 			elsewhere+others+lost+"For a new cluster, choose a directory that is neither inside nor above that one")
 	case len(f.Peers) > 0:
 		return wait(f.isEmpty()+", and no cluster was found at the addresses in --join",
-			elsewhere+others+lost+"If this is the first start, create the cluster on one node only: "+f.Own.Init)
+			elsewhere+others+lost+first+"create the cluster on one node only: "+f.Own.Init)
 	}
 
-	return wait(f.isEmpty(), elsewhere+others+lost+"If this is the first start, create the cluster: "+f.Own.Init)
+	return wait(f.isEmpty(), elsewhere+others+lost+first+"create the cluster: "+f.Own.Init)
 }
 
 func (f Facts) disturbed() Decision {
