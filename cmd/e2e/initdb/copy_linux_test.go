@@ -7,12 +7,21 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/phrase"
 )
+
+func requireCopyCheck(t *testing.T) {
+	if err := seqdserver.ProbeCopyCheck(t); err != nil {
+		testskip.Missing(t, testskip.Btime, err)
+	}
+}
 
 // TestCopyDoesNotStart tries what must be harmless, then copies, and then the ways on that the error offers.
 func TestCopyDoesNotStart(t *testing.T) {
 	t.Parallel()
+	requireCopyCheck(t)
 
 	home := filepath.Join(t.TempDir(), "it's here")
 	must.OK(t, os.Mkdir(home, 0o700))
@@ -65,7 +74,9 @@ func TestCopyDoesNotStart(t *testing.T) {
 }
 
 func TestCopyOfMemberRejoins(t *testing.T) {
-	c := newTrio(t).form()
+	c := newTrio(t)
+	requireCopyCheck(t)
+	c.form()
 	c.nodes[2].stop()
 
 	backup := filepath.Join(t.TempDir(), "backup")

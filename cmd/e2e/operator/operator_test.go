@@ -3,11 +3,9 @@ package operator
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -115,20 +113,13 @@ func newRun(t *testing.T, archived bool) *run {
 	return r
 }
 
-// detectsCopies reports whether seqd records a birth time in a temporary directory. If not, it announces a skip.
+// detectsCopies reports whether seqd detects copies of a temporary directory. If not, it announces a skip.
 func detectsCopies(t *testing.T) bool {
-	dir := t.TempDir()
-	seqdserver.RunForTest(t, "init", "--data-dir", dir)
-	text, err := os.ReadFile(filepath.Join(dir, "original"))
-	must.OK(t, err)
-	if len(strings.Fields(string(text))) > 2 { // The time follows the IDs of the cluster and the node.
-		return true
+	err := seqdserver.ProbeCopyCheck(t)
+	if err != nil {
+		t.Run("copies", func(t *testing.T) { testskip.Missing(t, testskip.Btime, err) })
 	}
-
-	t.Run("copies", func(t *testing.T) {
-		testskip.Missing(t, testskip.Btime, fmt.Errorf("the file system of %s has no birth times", dir))
-	})
-	return false
+	return err == nil
 }
 
 var portsTaken atomic.Int32

@@ -2,9 +2,14 @@ package seqdserver
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // SnapshotDisk imitates a snapshot of the block device that holds the data directory dir. It writes a copy to the new
@@ -18,4 +23,18 @@ func SnapshotDisk(dir, snapshot string) error {
 	}
 
 	return nil // Release 1.x writes no such file.
+}
+
+// ProbeCopyCheck returns an error if seqd cannot detect the copy of a temporary directory, because it records no birth
+// time there.
+func ProbeCopyCheck(tb testing.TB) error {
+	dir := tb.TempDir()
+	RunForTest(tb, "init", "--data-dir", dir)
+	text, err := os.ReadFile(filepath.Join(dir, "original"))
+	must.OK(tb, err)
+	if len(strings.Fields(string(text))) > 2 { // The time follows the IDs of the cluster and the node.
+		return nil
+	}
+
+	return fmt.Errorf("the file system of %s has no birth times", dir)
 }
