@@ -56,9 +56,10 @@ func (all answers) get(key string, ask func() error) error {
 	return a.err
 }
 
-// awaitCluster returns when an empty node has joined a cluster or received data. Its store is then open.
-func (n *Node) awaitCluster(ctx context.Context) error {
-	e := &emptyNode{n: n, vacancy: n.startup.vacancy, archived: answers{}, clusters: map[string]string{}}
+// awaitCluster returns when an empty node has joined a cluster or received data. Its store is then open. The vacancy
+// is nil unless the node has a data directory.
+func (n *Node) awaitCluster(ctx context.Context, vacancy *storage.Vacancy) error {
+	e := &emptyNode{n: n, vacancy: vacancy, archived: answers{}, clusters: map[string]string{}}
 	if n.config.Archive.Store != nil {
 		e.founder = archive.NewFounder(n.config.Archive, "")
 		defer e.founder.Close()

@@ -29,14 +29,15 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 
 	err := n.openStorage()
 	if errors.Is(err, storage.ErrEmpty) {
+		var vacancy *storage.Vacancy
 		if n.config.keepsDirectory() {
-			if n.startup.vacancy, err = storage.Occupy(c.DataDir, n.config.settings()); err != nil {
+			if vacancy, err = storage.Occupy(c.DataDir, n.config.settings()); err != nil {
 				return nil, err
 			}
 			n.startup.nearby = storage.NestedWith(c.DataDir)
-			defer n.startup.vacancy.Close() // A command that has filled the directory waits for this.
+			defer vacancy.Close() // A command that has filled the directory waits for this.
 		}
-		err = n.awaitCluster(ctx)
+		err = n.awaitCluster(ctx, vacancy)
 	}
 	if err == nil {
 		err = n.checkClaim(ctx)

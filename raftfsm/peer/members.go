@@ -42,9 +42,9 @@ func splitTarget(target raft.ServerAddress) (id, addr string) {
 	return string(target[:i]), string(target[i+1:])
 }
 
-// emptyNodeKept is how long a member keeps a connection to a node without a cluster. It cannot tell whether that node is
-// the right one, because it does not know its ID. Two members that reach it at each other's address could otherwise
-// never confirm a leader, and the node could never join.
+// emptyNodeKept is how long a member keeps a connection to a node without a cluster. The member does not know that
+// node's ID, so it cannot check that the address leads to the right node. Two members that reach an empty node at each
+// other's address could otherwise never confirm a leader, and the node could never join.
 const emptyNodeKept = 3 * time.Second
 
 var errEmptyNode = errors.New("the node had no cluster when the connection was opened")

@@ -64,7 +64,6 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 	scratch := *cfg
 	scratch.Ephemeral = true
 	scratch.ClusterFlags = config.ClusterFlags{}
-	scratch.ArchiveFlags = config.ArchiveFlags{}
 	scratch.AccessFlags = config.AccessFlags{}
 	scratch.InitFlags = config.InitFlags{}
 

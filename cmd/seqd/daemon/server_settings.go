@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"seqd/cmd/seqd/config"
+	"seqd/raftfsm/node/storage"
 	"seqd/server"
 )
 
@@ -69,13 +70,7 @@ func dataDirectory(cfg *config.Serve) string {
 	if cfg.Ephemeral {
 		return ""
 	}
-
-	path, err := filepath.Abs(cfg.DataDir)
-	if err != nil {
-		return cfg.DataDir
-	}
-
-	return path
+	return storage.Absolute(cfg.DataDir)
 }
 
 // maxStaleness formats --max-staleness as a value of the setting seqd.max_staleness.

@@ -56,8 +56,8 @@ func flags(c *config.Serve, command string) (words []string) {
 	for _, path := range absolute(c.Init) {
 		add("init", path)
 	}
-	for _, assignment := range c.Set {
-		if len(c.Init) > 0 { // Only the scripts use these defaults.
+	if len(c.Init) > 0 { // Only the scripts use these defaults.
+		for _, assignment := range c.Set {
 			add("set", assignment)
 		}
 	}

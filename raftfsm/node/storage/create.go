@@ -80,20 +80,19 @@ func (c *Creation) Remember() error {
 // FinishNew stores a cluster that starts from nothing.
 func (c *Creation) FinishNew(seed Seed) error {
 	c.Identity.Founded = time.Now().UTC().Truncate(time.Second)
-	return c.finish(seed, func() error { return c.dir.writeLastRun(lastRunInitialized) })
+	return c.Finish(seed)
 }
 
 // Finish stores a cluster with the given state, and makes the directory valid.
-func (c *Creation) Finish(seed Seed) error { return c.finish(seed, func() error { return nil }) }
-
-// finish implements Finish. It calls first before it writes the cluster's files.
-func (c *Creation) finish(seed Seed, first func() error) error {
+func (c *Creation) Finish(seed Seed) error {
 	d := c.dir
 	if err := d.checkStillEmpty(); err != nil {
 		return err
 	}
-	if err := first(); err != nil {
-		return err
+	if !c.Identity.Founded.IsZero() {
+		if err := d.writeLastRun(lastRunInitialized); err != nil {
+			return err
+		}
 	}
 
 	d.identity = c.Identity
