@@ -130,7 +130,18 @@ func (x *testCluster) start(size int) *testCluster {
 	}
 
 	x.voters(size)
+	x.nodes[0].awaitAddress()
 	return x
+}
+
+// awaitAddress waits until the first node of a new cluster has recorded its address. Raft rejects a snapshot while that
+// change of the members is under way.
+func (m *testNode) awaitAddress() {
+	n := m.node.Load()
+	eventually(m.cluster.t, "the first node's address", func() bool {
+		return n.addressOf(m.id()) == m.addr && n.raft.AppliedIndex() >= n.raft.LastIndex()
+	})
+	time.Sleep(time.Millisecond) // In virtual time, the state machine has then applied the entry.
 }
 
 // add creates a node without starting it.
