@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -24,27 +23,14 @@ import (
 	"seqd/raftfsm/skip"
 )
 
-// TestCommandToCopy checks that the start command printed by seqd restore quotes the data directory correctly for a
-// shell.
-func TestCommandToCopy(t *testing.T) {
-	t.Chdir(t.TempDir())
+// TestUnwritableChecklist checks that the output holds the checklist if its file cannot be written.
+func TestUnwritableChecklist(t *testing.T) {
 	skipped := skip.Plan{}.Apply(engine.NewStore(), 1)
-	for _, dir := range []string{t.TempDir(), "./seqd-data", "~/data", "srv/a b", "it's", "$HOME", "Zähler"} {
+	for dir, want := range map[string]bool{t.TempDir(): false, filepath.Join(t.TempDir(), "missing"): true} {
 		var out strings.Builder
-		if err := printFounded(&out, recovery.Founded{DataDir: dir, Skipped: skipped}); err != nil {
-			t.Fatal(err)
-		}
-
-		// Only the first directory exists. Without the file, the output must hold the checklist.
-		if printed := strings.Contains(out.String(), "\nreason\t"); printed == filepath.IsAbs(dir) {
+		must.OK(t, printFounded(&out, recovery.Founded{DataDir: dir, Skipped: skipped}))
+		if printed := strings.Contains(out.String(), "\nreason\t"); printed != want {
 			t.Errorf("%s: the checklist is printed: %t", dir, printed)
-		}
-
-		_, command, _ := strings.Cut(out.String(), "--data-dir ")
-		command, _, _ = strings.Cut(command, " --hold")
-		got, err := exec.Command("sh", "-c", "printf %s "+command).Output()
-		if err != nil || string(got) != dir {
-			t.Errorf("%s: the shell printed %q for the command %s, error %v", dir, got, command, err)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	interrupted := storage.RecoveryInterrupted(c.Recover.DataDir)
 	if c.Recover.DryRun && interrupted {
-		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --hold --yes instead of --dry-run",
+		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --yes instead of --dry-run",
 			c.Recover.DataDir)
 	}
 
@@ -85,7 +85,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 // true if a node has found that replicas differ.
 func checkRecoverFlags(c *config.Recover, s *recovery.Survivor, differ bool) error {
 	if differ && s.Archive != "" && !c.Detach {
-		return fmt.Errorf("replicas differ, so the archive %s may lack values too; nothing was changed. Repeat this command with --detach --hold",
+		return fmt.Errorf("replicas differ, so the archive %s may lack values too; nothing was changed. Repeat this command with --detach",
 			s.Archive)
 	}
 	if err := requireDetach(s.Cluster, s.Archive, c.Detach); err != nil {
@@ -96,7 +96,7 @@ func checkRecoverFlags(c *config.Recover, s *recovery.Survivor, differ bool) err
 }
 
 func recoveryOptions(c *config.Recover) recovery.Options {
-	return recovery.Options{Skip: c.Skip, Hold: c.Hold}
+	return recovery.Options{Skip: c.Skip}
 }
 
 // previewRecovery prints what a recovery would do. Without --dry-run, it returns an error that asks for --yes.
@@ -112,12 +112,12 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 	warnDetached(s.Archive, os.Stderr)
 	if c.DryRun {
 		_, err := fmt.Fprintf(out,
-			"Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n",
+			"Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n",
 			phrase.ShellPath(s.DataDir))
 		return err
 	}
 
-	return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview",
+	return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s, or --dry-run for a preview",
 		phrase.ShellPath(s.DataDir))
 }
 

@@ -29,7 +29,7 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		return err
 	}
 
-	options := recovery.Options{Skip: c.Skip, Hold: c.Hold}
+	options := recovery.Options{Skip: c.Skip}
 	if c.DryRun {
 		return previewRestore(c.File, b, options, out)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/engine"
-	"seqd/protocol/phrase"
 	"seqd/raftfsm/node/recovery"
 )
 
@@ -16,7 +15,7 @@ import (
 const procedure = `
 This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the commands for these steps:
   1. Stop the old cluster and its clients. Make sure that lost nodes cannot come back.
-  2. Start the new cluster, and repeat the lost changes. %sUnless this node is waiting already, start it with %s. Start any others with empty data directories.
+  2. Start the new cluster, and repeat the lost changes. Unless this node is waiting already, start it with %s. Start any others with empty data directories.
      The data lacks all later DDL and setval calls. Repeat them now, because they can move a sequence back.
   3. Advance and resume the sequences. Users of worker IDs have extra steps. Otherwise, run:
        seqd advance ids.yaml --resume
@@ -38,20 +37,12 @@ Otherwise, once the old cluster has stopped, drop the table seqd_archive before 
 
 // procedureFor completes procedure for a new cluster.
 func procedureFor(f recovery.Founded) string {
-	program := "seqd"
 	how := "its usual options"
 	if config.ServiceUserFor(f.DataDir) != "" {
-		program = "sudo seqd"
 		how = `"sudo systemctl start seqd"`
 	}
 
-	var addHold string
-	if !f.Decision.Hold {
-		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ",
-			program, phrase.ShellPath(f.DataDir))
-	}
-
-	return fmt.Sprintf(procedure, addHold, how)
+	return fmt.Sprintf(procedure, how)
 }
 
 // printFounded reports what a restore or a recovery did, and what the operator must do next.

@@ -114,16 +114,15 @@ func (f *Founder) errUsed(v view, tip candidate, d hold.Decision) error {
 	case hasNewer:
 		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
 			"To avoid that, make %s the primary first. ", d.Reason, newer.Server)
-	case d.Hold:
+	case v.decide(tip, true).Hold:
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. ", d.Reason)
+	case !d.Proven:
 		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
 			"If you know that %s has every commit up to the loss of the cluster, add --complete. ",
 			d.Reason, tip.Server)
-	case d.Proven:
+	default:
 		e.Hint += "The new cluster will be on hold only if the lost one was. " +
 			"If the last write was before the loss, see that section about an outdated archive instead. "
-	default:
-		e.Hint += fmt.Sprintf("Warning: the restore will add no hold, although %s. "+
-			"Unless you know that it is complete, see that section about an outdated archive instead. ", d.Reason)
 	}
 
 	e.Hint += "To restore this archive, run on one node: " +

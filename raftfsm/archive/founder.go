@@ -206,6 +206,8 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 		s.Store.SuspendKeys()
 		s.Store.Hold(h.Index, f.cluster)
 		f.stamp.owed = h.Index // If this restore is interrupted, the next one needs a hold too.
+	} else if s.Store.Catalog().OnHold() { // That hold continues, and sequences that were resumed stay so.
+		d = hold.Decide(hold.Facts{Stated: f.Complete, Unfinished: true})
 	}
 
 	return &State{Header: h, Store: s.Store, Cluster: &cluster, Age: c.Age, Decision: d}, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"seqd/protocol/sqlstate"
@@ -224,11 +225,11 @@ func (v view) decide(c candidate, stated bool) hold.Decision {
 	}
 
 	return hold.Decide(hold.Facts{
-		Source: hold.Archive,
 		Stated: stated,
 		Record: hold.Record{
 			Server:    c.Server,
 			Newer:     newer.Server,
+			Silent:    strings.Join(v.silent, ", "),
 			Stamped:   c.stamp != stamp{},
 			Owed:      c.owed != 0,
 			WrittenTo: c.origin,

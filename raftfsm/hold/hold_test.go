@@ -13,14 +13,13 @@ var primary = attachment.Origin{System: 7, Timeline: 1, Database: 16385, Table: 
 func archive(change func(*Record)) Facts {
 	r := Record{Server: "pg1", Stamped: true, WrittenTo: primary, FoundIn: primary}
 	change(&r)
-	return Facts{Source: Archive, Record: r}
+	return Facts{Record: r}
 }
 
-func TestEveryWayToStartAHistory(t *testing.T) {
+func TestEveryArchive(t *testing.T) {
 	const (
 		always = iota // No statement prevents the hold.
 		unlessStated
-		warns
 		proven
 	)
 
@@ -30,16 +29,7 @@ func TestEveryWayToStartAHistory(t *testing.T) {
 		want   int
 		reason string
 	}{
-		{"seqd restore", Facts{Source: Backup}, unlessStated, "after it was taken"},
-		{"seqd restore, of a cluster on hold", Facts{Source: Backup, Unfinished: true}, always, "still on hold"},
-		{"seqd cluster recover", Facts{Source: Survivor}, unlessStated, "may lack the last values"},
-		{"seqd cluster recover, of a cluster on hold", Facts{Source: Survivor, Unfinished: true},
-			always, "still on hold"},
-		{"a merge of every sequence", Facts{Source: Merge}, unlessStated, "none of the data directories"},
-		{"a merge that omits a sequence", Facts{Source: Merge, Unmerged: true}, always, "could not be merged"},
-		{"a merge with a cluster on hold", Facts{Source: Merge, Unfinished: true}, always, "still on hold"},
-		{"the disks of a superseded cluster", Facts{Source: Superseded}, always, "the cluster lacks"},
-
+		{"a cluster on hold", Facts{Unfinished: true}, always, "still on hold"},
 		{"an archive whose server kept running", archive(func(*Record) {}), proven, "running ever since"},
 		{"an archive that was just created", archive(func(r *Record) { r.WrittenTo.Table = 0 }),
 			proven, "running ever since"},
@@ -49,7 +39,8 @@ func TestEveryWayToStartAHistory(t *testing.T) {
 			"another PostgreSQL installation"},
 		{"a copied database", archive(func(r *Record) { r.FoundIn.Database++ }), unlessStated, "copied or loaded"},
 		{"a reloaded table", archive(func(r *Record) { r.FoundIn.Table++ }), unlessStated, "copied or loaded"},
-		{"records that are still owed", archive(func(r *Record) { r.Owed = true }), unlessStated, "writing them again"},
+		{"records that are still owed", archive(func(r *Record) { r.Owed = true }), always, "writing them again"},
+		{"a silent server", archive(func(r *Record) { r.Silent = "pg2" }), unlessStated, "pg2 cannot be read"},
 		{"a read-only server with more", archive(func(r *Record) { r.Newer = "pg2" }),
 			always, "pg2 has newer records than pg1"},
 
@@ -66,7 +57,7 @@ func TestEveryWayToStartAHistory(t *testing.T) {
 		{"a system that is now hidden", archive(func(r *Record) { r.FoundIn.System = 0 }),
 			unlessStated, "could not read"},
 
-		{"records of 0.6.0", archive(func(r *Record) { *r = Record{Restarted: true} }), warns, "0.6.0"},
+		{"records of 0.6.0", archive(func(r *Record) { *r = Record{Restarted: true} }), unlessStated, "0.6.0"},
 		{"records of 0.6.0, and a server with more", archive(func(r *Record) { *r = Record{Newer: "pg2"} }),
 			always, "newer records"},
 	} {
@@ -75,7 +66,8 @@ func TestEveryWayToStartAHistory(t *testing.T) {
 			got := Decide(way.facts)
 
 			wantHold := way.want == always || (way.want == unlessStated && !stated)
-			if got.Hold != wantHold || got.Proven != (way.want == proven) || !strings.Contains(got.Reason, way.reason) {
+			if got.Hold != wantHold || got.Proven != (way.want == proven) || got.Overruled != (wantHold && stated) ||
+				!strings.Contains(got.Reason, way.reason) {
 				t.Errorf("%s, stated %v: got %+v; want the hold %v, because %q",
 					way.name, stated, got, wantHold, way.reason)
 			}

@@ -12,9 +12,7 @@ import (
 // reportLastRun logs how the previous run ended, and records that the node is running. A standalone node must have
 // started to serve, because it finds the skipped values at that point.
 func (n *Node) reportLastRun() {
-	last := n.store.Dir.LastShutdown()
-	n.logLastRun(last)
-	n.logRestore(last)
+	n.logLastRun(n.store.Dir.LastShutdown())
 	n.warnIfUnrecorded(n.store.Dir.RecordRunning())
 	n.startup.recorded = true
 }
@@ -56,15 +54,6 @@ func (n *Node) warnOfHold() {
 	if n.Catalog().OnHold() {
 		n.config.Logger.Warn("the cluster is on hold after a restore or a recovery",
 			"effect", hold.Effect, "remedy", hold.Remedy)
-	}
-}
-
-// logRestore warns of a restore or a recovery that has no hold.
-func (n *Node) logRestore(last storage.Shutdown) {
-	if last == storage.JustRestored && !n.Catalog().OnHold() {
-		n.config.Logger.Warn("sequence positions are estimates after a restore or a recovery without --hold",
-			"effect", "nextval may return IDs that are in use",
-			"remedy", "unless you know that the estimates are large enough, add a hold: "+hold.Restore)
 	}
 }
 

@@ -23,7 +23,6 @@ type Report struct {
 	Sequences   int
 	Least, Most uint64 // smallest and largest number of values skipped in any sequence
 	Preview     bool   // whether the result is discarded, so that no sequence is really advanced
-	Held        bool   // whether the new cluster starts on hold
 
 	timed   int // number of sequences that were advanced to the clock; Least and Most exclude them
 	offline longestOffline
@@ -52,12 +51,12 @@ var concerns = [...]struct{ keyword, heading string }{
 	aheadOfClock: {"ahead_of_clock",
 		"time-ordered sequences that were ahead of the clock, whose advance may be too small"},
 	cycles:       {"cycle", "sequences with CYCLE, which may have wrapped around to values in use"},
-	noRate:       {"no_rate", "sequences with no recorded rate, whose advance may be too small"},
-	shortHistory: {"short_history", "sequences with less than a day of history, whose advance may be too small"},
+	noRate:       {"no_rate", ""},
+	shortHistory: {"short_history", ""},
 }
 
-// isSettledByHold reports whether the concern is only that the estimate has little to rely on. seqd advance, which ends
-// a hold, either reads the real position or warns that it could not. The checklist still has such sequences.
+// isSettledByHold reports whether the concern is only that the estimate has little to rely on. seqd advance either
+// reads the real position or keeps the sequence suspended, so only the checklist has such sequences.
 func (c concern) isSettledByHold() bool { return c == noRate || c == shortHistory }
 
 func (r *Report) add(c choice) {
@@ -94,7 +93,7 @@ func (r *Report) String() string {
 	r.printSummary(b)
 
 	for reason, l := range r.lists {
-		if r.Held && concern(reason).isSettledByHold() {
+		if concern(reason).isSettledByHold() {
 			continue
 		}
 
@@ -123,7 +122,7 @@ func (r *Report) String() string {
 	r.offline.print(b)
 	if r.hasWorkerIDs() {
 		b.WriteString(check +
-			"stop all processes that hold worker IDs before you start this node, or it may lease their IDs again.\n")
+			"stop all processes that hold worker IDs before the hold ends, or seqd may lease their IDs again.\n")
 	}
 
 	return b.String()

@@ -33,14 +33,14 @@ func (*Cluster) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Restore) Help() string {
-	return `Stop all nodes of the old cluster first. Run the command before the server starts, or beside a waiting server, whose settings it then uses.
+	return `Stop the old cluster and its clients first. Run the command on one node, beside a waiting server or before the server starts. It uses a waiting server's settings, and returns when that server accepts clients.
 
-The restore of a file advances every sequence by an estimate, which may be too small. Pass --hold, and follow the steps that the command prints (docs/backup-and-recovery.md#restore-procedure).`
+The new cluster starts on hold, unless an archive proves that nothing was lost. To end the hold, run "seqd advance ids.yaml --resume" (docs/backup-and-recovery.md#restore-procedure).`
 }
 
 // Help returns the detailed description of the command.
 func (*Recover) Help() string {
-	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. Changes that had not reached this node are lost. Pass --hold, and follow the steps that the command prints (docs/backup-and-recovery.md#restore-procedure).`
+	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. Changes that had not reached this node are lost. The new cluster starts on hold. To end the hold, start the node, and run "seqd advance ids.yaml --resume" (docs/backup-and-recovery.md#restore-procedure).`
 }
 
 // Help returns the detailed description of the command.

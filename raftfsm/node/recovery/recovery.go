@@ -2,8 +2,8 @@
 // and a [Survivor] takes it from a node whose cluster has permanently lost its quorum.
 //
 // In both cases, the old cluster may have returned values that the data does not show. Every sequence is therefore
-// advanced (see package skip), and all counters per key are suspended. A hold (see package hold) also suspends
-// the sequences themselves. The new cluster gets a new ID, so that old members are rejected if they come back.
+// advanced (see package skip), all counters per key are suspended, and the new cluster starts on hold (see
+// package hold). The new cluster gets a new ID, so that old members are rejected if they come back.
 // Package storage reads and writes the files.
 package recovery
 
@@ -16,7 +16,6 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/skip"
 )
@@ -24,18 +23,12 @@ import (
 // Options holds the operator's choices.
 type Options struct {
 	Skip *uint64 // See skip.Plan.Steps.
-	Hold bool    // If it is false, the operator states that the estimates are large enough.
-}
-
-func (o Options) facts(source hold.Source) hold.Facts {
-	return hold.Facts{Source: source, Stated: !o.Hold}
 }
 
 // Founded describes the new cluster that a restore or a recovery creates.
 type Founded struct {
 	Node, Cluster string
 	DataDir       string
-	Decision      hold.Decision
 	Skipped       *skip.Report
 	keys          skip.Suspended
 	merged        skip.Merged
@@ -43,14 +36,9 @@ type Founded struct {
 
 // Summary describes what was advanced or suspended, and what the operator must check.
 func (f Founded) Summary() string {
-	text := f.Skipped.String() + f.keys.String() + f.merged.String()
-	if f.Decision.Hold {
-		return text + "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n" +
-			"It needs the hold because " + f.Decision.Reason + ".\n"
-	}
-
-	return text + "WARNING: without --hold, nextval serves at once, although " + f.Decision.Reason + ".\n" +
-		"It repeats IDs if a sequence is not advanced far enough.\n"
+	return f.Skipped.String() + f.keys.String() + f.merged.String() +
+		"The new cluster starts on hold: nextval fails for each sequence until you resume it.\n" +
+		"Until the hold ends, worker IDs cannot be leased, and only superusers can change rows.\n"
 }
 
 // PrintChecklist prints everything that the operator must check, as tab-separated values.
@@ -94,7 +82,6 @@ func found(
 	s *engine.Store,
 	others []skip.Replica,
 	plan skip.Plan,
-	facts hold.Facts,
 ) (storage.Seed, Founded) {
 	h.Index++
 	h.Term = max(1, h.Term)
@@ -102,18 +89,7 @@ func found(
 	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, merged: skip.Merge(s, h.Index, others)}
 	f.Skipped = plan.Apply(s, h.Index)
 	f.keys = skip.SuspendKeys(s)
-
-	facts.Unmerged = !f.merged.Complete()
-	facts.Unfinished = s.Catalog().OnHold()
-	for _, other := range others {
-		facts.Unfinished = facts.Unfinished || other.Store.Catalog().OnHold()
-	}
-
-	f.Decision = hold.Decide(facts)
-	if f.Decision.Hold {
-		s.Hold(h.Index, id.Cluster)
-		f.Skipped.Held = true
-	}
+	s.Hold(h.Index, id.Cluster)
 
 	return storage.Seed{
 		Header:  h,
@@ -129,7 +105,7 @@ func Restore(
 ) (Founded, error) {
 	var f Founded
 	err := storage.Create(path, node, func(id storage.Identity) (seed storage.Seed) {
-		seed, f = found(path, id, h, s, nil, planFor(info, c, o), o.facts(hold.Backup))
+		seed, f = found(path, id, h, s, nil, planFor(info, c, o))
 		return seed
 	})
 	if err != nil {
@@ -141,7 +117,7 @@ func Restore(
 
 // PreviewRestore returns the result that Restore would have. It modifies s, but writes no file.
 func PreviewRestore(info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) Founded {
-	_, f := found("", storage.NewIdentity(""), h, s, nil, planFor(info, c, o), o.facts(hold.Backup))
+	_, f := found("", storage.NewIdentity(""), h, s, nil, planFor(info, c, o))
 	f.Skipped.Preview = true
 	return f
 }

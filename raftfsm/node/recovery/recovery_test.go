@@ -74,19 +74,26 @@ func TestHoldOmitsWeakEstimates(t *testing.T) {
 		"no_rate":       nil,
 		"short_history": {{ID: id, Observed: 60}},
 	} {
-		for _, hold := range []bool{false, true} {
-			s := engine.NewStore()
-			s.Apply(1, rafttest.CreateSequence(id, "s"))
-			f := PreviewRestore(codec.BackupInfo{Rates: rates}, codec.Header{Index: 1},
-				s, &codec.Cluster{}, Options{Hold: hold})
+		s := engine.NewStore()
+		s.Apply(1, rafttest.CreateSequence(id, "s"))
+		f := PreviewRestore(codec.BackupInfo{Rates: rates}, codec.Header{Index: 1}, s, &codec.Cluster{}, Options{})
 
-			var checklist strings.Builder
-			must.OK(t, f.PrintChecklist(&checklist))
+		var checklist strings.Builder
+		must.OK(t, f.PrintChecklist(&checklist))
 
-			if strings.Contains(f.Summary(), "CHECK MANUALLY") == hold ||
-				!strings.Contains(checklist.String(), keyword) {
-				t.Errorf("%s, with Hold = %v:\n%s%s", keyword, hold, f.Summary(), &checklist)
-			}
+		if strings.Contains(f.Summary(), "CHECK MANUALLY") || !strings.Contains(checklist.String(), keyword) {
+			t.Errorf("%s:\n%s%s", keyword, f.Summary(), &checklist)
+		}
+	}
+}
+
+func TestAlwaysOnHold(t *testing.T) {
+	for _, o := range []Options{{}, {Skip: new(uint64(1 << 40))}} {
+		path := t.TempDir()
+		_, err := Restore(path, "", codec.BackupInfo{}, codec.Header{Index: 1}, engine.NewStore(), &codec.Cluster{}, o)
+		must.OK(t, err)
+		if !survivor(t, path).state.Catalog().OnHold() {
+			t.Errorf("a restore with %+v has no hold", o)
 		}
 	}
 }

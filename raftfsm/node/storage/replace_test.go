@@ -70,7 +70,7 @@ func TestInterruptedRecovery(t *testing.T) {
 		case at == 0:
 			wantState(t, dir, Config{}, old)
 		default:
-			wantRefusal(t, dir, Config{}, "run `seqd cluster recover --hold` again")
+			wantRefusal(t, dir, Config{}, "run `seqd cluster recover` again")
 			if state, err := read(t, dir); err != nil || !bytes.Equal(state, recovered) {
 				t.Errorf("a recovery that was interrupted at rename %d was completed with a different state or an error: %v", at, err)
 			}
