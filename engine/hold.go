@@ -59,9 +59,6 @@ func (c *Catalog) holdID() string {
 // OnHold reports whether the cluster has a hold, even if no sequence is held any more.
 func (c *Catalog) OnHold() bool { return c.holdID() != "" }
 
-// Holds reports whether a sequence of the database is held.
-func (c *Catalog) Holds(db *Database, seq OID) bool { return db.heldBy(c.holdID(), seq) }
-
 // heldBy reports whether the hold with the given ID suspends a sequence. A permanent sequence is exempt only if it was
 // resumed in this hold and in this database. The ID is "" if there is no hold.
 func (d *Database) heldBy(hold string, seq OID) bool {
@@ -70,16 +67,6 @@ func (d *Database) heldBy(hold string, seq OID) bool {
 	}
 	text, marked := d.notes.comment(ClassRelation, seq, columnResumed)
 	return !marked || text != resumedText(hold, d.OID)
-}
-
-// Suspension is like Database.Suspension, but returns Held for a held sequence. Only a missing secret takes precedence
-// over the hold, because the secret must be set before the sequence can be advanced or resumed.
-func (c *Catalog) Suspension(db *Database, seq *Sequence) Cause {
-	cause := db.Suspension(seq)
-	if !cause.OfSecret() && c.Holds(db, seq.OID) {
-		return Held
-	}
-	return cause
 }
 
 // eachHeld calls visit for every sequence that has not been resumed in the given hold, in the order of their IDs.

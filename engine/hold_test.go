@@ -19,7 +19,7 @@ func (s *keyStore) wantHeld(want ...SequenceID) {
 	s.t.Helper()
 	var got []SequenceID
 	s.KeyOverview().Each(func(db *Database, seq *Sequence, state KeyState) {
-		if state.Suspension == Held {
+		if state.Missing.Position == Held {
 			got = append(got, SequenceID{db.OID, seq.OID})
 		}
 	})

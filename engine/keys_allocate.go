@@ -134,6 +134,7 @@ func (s *Store) allocatable(id SequenceID) (*Sequence, *sqlstate.Error) {
 		return nil, err
 	}
 
+	// Sessions enforce the other terms of Catalog.Missing. Every release must apply a logged call in the same way.
 	if set, _ := s.set(id); set.Suspended() {
 		return nil, errSuspended(seq)
 	}

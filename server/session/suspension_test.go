@@ -17,7 +17,7 @@ func TestSuspensionOfRelease050(t *testing.T) {
 
 	tx := engine.Begin(m.Catalog(), engine.PostgresDatabase, nil)
 	for seq := range tx.Database().Sequences {
-		must.OK(t, tx.SetSuspension(seq.OID, engine.SecretInUse))
+		must.OK(t, tx.SetMarkedCause(seq.OID, engine.SecretInUse))
 	}
 	_, err := m.Commit(t.Context(), 0, tx.Commit())
 	must.OK(t, err)

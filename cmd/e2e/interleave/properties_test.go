@@ -110,14 +110,12 @@ func (r *run) observe() map[string]map[string]string {
 
 	for seq := range db.Sequences {
 		p := describe(catalog, db, seq)
-		if cause := catalog.Suspension(db, seq); cause != "" {
+		keys := n.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID})
+		if cause := catalog.Missing(db, seq, keys).Cause(); cause != "" {
 			p["missing"] = cause.Missing()
-		} else if db.KeptKeys(seq.OID).Suspended && engine.CheckKeyed(seq) == nil {
-			p["missing"] = "keys"
-		} else if keys := n.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}); keys != nil &&
-			keys.Suspended() {
-			p["missing"] = "keys"
-			r.succeeded["suspension after a failed load"]++
+			if cause == engine.LostAllocations && db.HasKeysExtension() {
+				r.succeeded["suspension after a failed load"]++
+			}
 		}
 
 		id, _, _ := strings.Cut(seq.Name, "_")

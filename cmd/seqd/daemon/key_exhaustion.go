@@ -159,7 +159,7 @@ func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Sus
 	counts := map[engine.Cause]int{}
 	if k.source.CaughtUp() { // Until then, a suspension may come from an old snapshot.
 		k.source.KeyOverview().Each(func(_ *engine.Database, _ *engine.Sequence, state engine.KeyState) {
-			counts[state.Suspension]++
+			counts[state.Missing.Cause()]++
 		})
 	}
 

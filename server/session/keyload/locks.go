@@ -73,7 +73,7 @@ func (p *Pending) supply(s Session, db *engine.Database) {
 	for seq := range db.Sequences {
 		switch {
 		case engine.CheckKeyed(seq) != nil || s.Keys().Allow(seq.OID, acl.Update) != nil:
-		case db.Suspension(seq) == engine.KeysUnknown:
+		case db.MarkedCause(seq) == engine.KeysUnknown:
 			put(&p.supplied, seq.OID, false)
 		case needsTable(seq) && !s.CreatedByDump(seq.OID):
 			put(&p.supplied, seq.OID, true)
@@ -86,7 +86,7 @@ func (p *Pending) supply(s Session, db *engine.Database) {
 func (p *Pending) take(s Session, seq *engine.Sequence) (marked bool, err error) {
 	marked, ok := p.supplied[seq.OID]
 	delete(p.supplied, seq.OID)
-	if ok && s.Changes().Database().Suspension(seq) == engine.KeysUnknown {
+	if ok && s.Changes().Database().MarkedCause(seq) == engine.KeysUnknown {
 		return false, ApplyAnnouncement(s, seq, "")
 	}
 	return marked, nil
@@ -103,7 +103,7 @@ func (p *Pending) Finish(s Session) error {
 	for _, oid := range slices.Sorted(maps.Keys(p.supplied)) {
 		switch seq, ok := db.SequenceByOID(oid); {
 		case !ok:
-		case db.Suspension(seq) == engine.KeysUnknown:
+		case db.MarkedCause(seq) == engine.KeysUnknown:
 			err = ApplyAnnouncement(s, seq, "")
 		case p.supplied[oid]:
 			err = s.Changes().SetMarker(engine.KeysSuppliedMarker(oid))
@@ -116,7 +116,7 @@ func (p *Pending) Finish(s Session) error {
 
 	for _, oid := range p.unknown {
 		marker := engine.KeysSuppliedMarker(oid)
-		if seq, ok := db.SequenceByOID(oid); ok && db.Suspension(seq) == engine.KeysUnknown && db.HasMarker(marker) {
+		if seq, ok := db.SequenceByOID(oid); ok && db.MarkedCause(seq) == engine.KeysUnknown && db.HasMarker(marker) {
 			if err := s.Changes().DropMarker(marker); err != nil {
 				return err
 			}

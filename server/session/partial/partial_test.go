@@ -160,7 +160,7 @@ func TestRoleMarksOnlyWhatItCanChange(t *testing.T) {
 
 	marked, _ := s.end()
 	seq, _ := s.Database().SequenceByOID(sequenceS)
-	if cause := s.Database().Suspension(seq); marked != "b" || cause != "" {
+	if cause := s.Database().MarkedCause(seq); marked != "b" || cause != "" {
 		t.Errorf("marked %q and suspended the sequence with %q; want only b to be marked", marked, cause)
 	}
 }
@@ -241,7 +241,7 @@ func TestStoreSuspendsLostKeys(t *testing.T) {
 		s.commitErrs = c.errs
 		_, warning := s.end()
 		seq, _ := s.Database().SequenceByOID(sequenceS)
-		cause := s.Database().Suspension(seq)
+		cause := s.Database().MarkedCause(seq)
 		if cause != c.cause || warning == nil || !strings.HasPrefix(warning.Message, c.warning) {
 			t.Errorf("after %v: cause %q, warning %v", c.errs, cause, warning)
 		}

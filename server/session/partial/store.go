@@ -115,8 +115,8 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, keysAhead map[en
 		set, err := b.Counters(ctx, engine.SequenceID{Database: db.OID, Sequence: oid})
 		switch {
 		case !db.HasKeysExtension(): // The marker keeps the keys from restarting after CREATE EXTENSION.
-			if db.Suspension(seq) == "" {
-				_ = tx.SetSuspension(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
+			if db.MarkedCause(seq) == "" {
+				_ = tx.SetMarkedCause(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
 			}
 		case err == nil && inUse(set) && !keysAhead[oid]:
 			continue

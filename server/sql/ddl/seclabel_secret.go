@@ -14,7 +14,7 @@ import (
 // in that case.
 func SecretInUse(s Session, seq *engine.Sequence, at sequence.State) (bool, error) {
 	switch db := s.Database(); {
-	case seq.Values() != engine.ShuffledValues || db.Suspension(seq) != "":
+	case seq.Values() != engine.ShuffledValues || db.MarkedCause(seq) != "":
 		return false, nil
 	case db.HasMarker(engine.SecretUsedMarker(seq.OID)):
 		return true, nil
@@ -74,7 +74,7 @@ func (s *executor) rejectLabel(seq *engine.Sequence, part string) error {
 // unused sequence cannot take, the label loses that option, and the sequence's own secret no longer counts as supplied.
 func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *sequenceLabel) error {
 	shuffled := seq.Values() == engine.ShuffledValues
-	cause := s.Database().Suspension(seq)
+	cause := s.Database().MarkedCause(seq)
 	switch {
 	case l.hiddenSecret && !s.RestoringDump():
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
@@ -107,7 +107,7 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 // noteSecret is called after a label has been applied. Repeating the current secret proves nothing, because a client
 // may just have read it. It counts only in a dump, or as the answer to a suspension.
 func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l sequenceLabel) error {
-	cause := s.Database().Suspension(old)
+	cause := s.Database().MarkedCause(old)
 	suspended := cause.OfSecret()
 	same := old.ValueOptions() == next.ValueOptions()
 	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) ||
@@ -132,15 +132,15 @@ func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l s
 		return err
 	}
 
-	return s.Changes().SetSuspension(old.OID, "")
+	return s.Changes().SetMarkedCause(old.OID, "")
 }
 
 // noteRestart is called when a sequence is restarted from the given position. A new range ends any suspension for a
 // secret, because no secret has been used in it. A plain sequence needs only a position, which the owner has chosen.
 func (s *executor) noteRestart(old, next *engine.Sequence, from sequence.State) error {
-	if s.Database().Suspension(old).OfSecret() &&
+	if s.Database().MarkedCause(old).OfSecret() &&
 		(old.Values() != engine.ShuffledValues || next.Params.Min > old.Params.Max) {
-		return s.Changes().SetSuspension(old.OID, "")
+		return s.Changes().SetMarkedCause(old.OID, "")
 	}
 	if inUse, err := SecretInUse(s.Session, old, from); !inUse || engine.IsTemporary(old.OID) {
 		return err

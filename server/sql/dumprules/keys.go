@@ -12,9 +12,11 @@ func MustNotBeLost(db *engine.Database, stmt parser.Statement, t *engine.Table) 
 	return keyext.TableOf(db, t) != "" || SuppliesKeys(db, stmt, t)
 }
 
-// ReloadKeysHint says how to end the suspensions after a failed load. Its query omits the sequences of other owners.
+// ReloadKeysHint says how to end the suspensions after a failed load. Its query omits the sequences of other owners,
+// and those that are held, whose keys may be outdated for another reason.
 const ReloadKeysHint = "Fix the cause and load sequence_keys and sequence_requests again. Then run: " +
-	"SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() JOIN pg_class c ON c.oid = sequence WHERE suspended AND pg_has_role(relowner, 'USAGE');"
+	"SELECT seqd.resume_keys(sequence) FROM seqd.suspended_sequences JOIN pg_class c ON c.oid = sequence " +
+	"WHERE missing = 'keys' AND pg_has_role(relowner, 'USAGE');"
 
 // MissingKeysWarning returns the warning that follows a failed load into a table of seqd_keys. The argument is false
 // if the suspension of the keys was not confirmed.

@@ -157,20 +157,20 @@ func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 		sequences = sequences[1:]
 		defer s.IgnoreReads()()
 
-		set, err := reader.Counters(s, seq.OID)
+		missing, set, err := reader.Missing(s, seq)
 		if err != nil {
 			return Value{}, false, err
 		}
 
-		keys := engine.SummaryOf(set).Merge(db.KeptKeys(seq.OID))
+		offset := max(set.Offset(), db.KeptKeys(seq.OID).Offset)
 		row := []Value{s.Regclass(seq.OID), {}, pgtypes.NewText(seq.Name), {}, {}, {},
-			pgtypes.NewBool(keys.Suspended || db.Suspension(seq) != ""), {}}
+			pgtypes.NewBool(missing.Cause() != ""), {}}
 		if schema, ok := db.SchemaByOID(seq.Schema); ok {
 			row[1] = pgtypes.NewText(schema.Name)
 		}
 		if u := set.Usage(); all || s.Allow(seq.OID, acl.Usage|acl.Select) == nil {
 			row[3], row[4], row[5] = pgtypes.NewInt(u.Keys), pgtypes.NewInt(u.Requests), pgtypes.NewInt(u.Bytes)
-			row[7] = pgtypes.NewInt(int64(min(keys.Offset, math.MaxInt64)))
+			row[7] = pgtypes.NewInt(int64(min(offset, math.MaxInt64)))
 		}
 
 		return RecordOf(c.Out, row), true, nil

@@ -61,14 +61,14 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 		return nil, err
 	}
 
-	cause, err := new(keyext.Reader).Suspension(s, seq)
-	return &resumption{s: s, seq: seq, skip: uint64(skip), cause: cause}, err
+	missing, _, err := new(keyext.Reader).Missing(s, seq)
+	return &resumption{s: s, seq: seq, skip: uint64(skip), cause: missing.Cause()}, err
 }
 
 // checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
 // secret are scattered over the whole range.
 func checkHasSecret(s Session, seq *engine.Sequence) error {
-	if cause := s.Database().Suspension(seq); cause.OfSecret() {
+	if cause := s.Catalog().Missing(s.Database(), seq, nil).OfAllCalls(); cause.OfSecret() {
 		_, name := schemaAndName(s.Database(), seq)
 		return cause.Err(seq, name)
 	}
@@ -177,7 +177,7 @@ func (r *resumption) warnIfUnchecked(endsHold bool) error {
 
 // checkKeyed returns an error if the sequence cannot have keys, and no dump has announced any.
 func (r *resumption) checkKeyed() *sqlstate.Error {
-	if db := r.s.Database(); !db.HasKeysExtension() && db.Suspension(r.seq) == "" {
+	if db := r.s.Database(); !db.HasKeysExtension() && db.MarkedCause(r.seq) == "" {
 		return engine.ErrNoKeysExtension()
 	}
 	return engine.CheckKeyed(r.seq)
@@ -204,7 +204,7 @@ func (r *resumption) resumeKeys() (bool, error) {
 			kept.Suspended = false
 			kept.Offset = sequence.AddSaturated(kept.Offset, r.skip)
 		})
-		if err != nil || db.Suspension(r.seq) == "" { // Otherwise a dump has suspended the sequence too.
+		if err != nil || db.MarkedCause(r.seq) == "" { // Otherwise a dump has suspended the sequence too.
 			return kept.Suspended, err
 		}
 	}
@@ -267,11 +267,11 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 	}
 
 	for seq := range candidates {
-		cause, err := reader.Suspension(s, seq)
+		missing, _, err := reader.Missing(s, seq)
 		if err != nil {
 			return nil, err
 		}
-		if cause != "" {
+		if cause := missing.Cause(); cause != "" {
 			sequences = append(sequences, seq)
 			causes = append(causes, cause)
 		}

@@ -73,7 +73,7 @@ func applyOffset(s Transaction, seq *engine.Sequence, key string, value int64) e
 			return err
 		}
 
-		suspended := set.Suspended() || s.Catalog().Suspension(s.Database(), seq) != ""
+		suspended := s.Catalog().Missing(s.Database(), seq, set).Cause() != ""
 		if suspended || s.RestoringDump() { // A dump can commit its rows in batches.
 			if err := Lock(s, seq.OID, LoadLock); err != nil {
 				return err

@@ -83,42 +83,30 @@ func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 	return set, err
 }
 
-// Suspension returns why a sequence of any kind is suspended, or "".
-func (r *Reader) Suspension(s Session, seq *engine.Sequence) (engine.Cause, error) {
-	db := s.Database()
-	if cause := s.Catalog().Suspension(db, seq); cause != "" || engine.CheckKeyed(seq) != nil {
-		return cause, nil
-	}
-
-	if !db.HasKeysExtension() {
-		if db.KeptKeys(seq.OID).Suspended {
-			return engine.LostAllocations, nil
+// Missing calls engine.Catalog.Missing for a sequence of any kind. It also returns the sequence's keys, or nil if it
+// cannot have any.
+func (r *Reader) Missing(s Session, seq *engine.Sequence) (m engine.Missing, set *counters.Set, err error) {
+	if s.Database().HasKeysExtension() && engine.CanHaveKeys(seq) {
+		if set, err = r.Counters(s, seq.OID); err != nil {
+			return m, nil, err
 		}
-		return "", nil
 	}
 
-	if set, err := r.Counters(s, seq.OID); err != nil || !set.Suspended() {
-		return "", err
-	}
-
-	return engine.LostAllocations, nil
+	return s.Catalog().Missing(s.Database(), seq, set), set, nil
 }
 
 // DumpedKeys returns what a dump must say about the keys of a sequence.
-func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (k engine.DumpedKeys, err error) {
-	db := s.Database()
-	if db.Suspension(seq).OfKeys() {
-		k = engine.DumpedKeys{Suspended: true, Offset: db.DumpedKeys(seq.OID).Offset}
-	}
-	if !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
-		return k.Merge(db.KeptKeys(seq.OID)), nil
-	}
-
-	set, err := r.Counters(s, seq.OID)
-	return k.Merge(engine.SummaryOf(set)), err
+func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (engine.DumpedKeys, error) {
+	missing, set, err := r.Missing(s, seq)
+	return engine.DumpedKeys{
+		Present:   set.Len() > 0,
+		Suspended: missing.Keys != "",
+		Offset:    max(set.Offset(), missing.DumpedOffset, s.Database().KeptKeys(seq.OID).Offset),
+	}, err
 }
 
-// Sequences returns the sequences that have keys or an offset, or whose keys are suspended, regardless of privileges.
+// Sequences returns the sequences that have keys or an offset, lack their keys, or on which a call with a key fails
+// because of a suspension. It ignores privileges.
 func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 	db := s.Database()
 	if r.inUse != nil {
@@ -131,18 +119,13 @@ func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 			continue
 		}
 
-		if !db.HasKeysExtension() {
-			if db.KeptKeys(seq.OID) != (engine.DumpedKeys{}) {
-				list = append(list, seq)
-			}
-			continue
-		}
-
-		set, err := r.Counters(s, seq.OID)
+		missing, set, err := r.Missing(s, seq)
 		if err != nil {
 			return nil, err
 		}
-		if !set.IsZero() || db.Suspension(seq) != "" {
+
+		inUse := set.Len() > 0 || set.Offset() != 0 || db.KeptKeys(seq.OID).Offset != 0
+		if inUse || missing.Keys != "" || (db.HasKeysExtension() && missing.Cause() != "") {
 			list = append(list, seq)
 		}
 	}

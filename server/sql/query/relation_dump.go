@@ -130,14 +130,15 @@ func guardDumpedPosition(s Session, oid engine.OID, position *int64, called *boo
 		return nil
 	}
 
-	if s.Catalog().Holds(s.Database(), oid) {
+	missing := s.Catalog().Missing(s.Database(), seq, nil)
+	if missing.Position != "" {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 			"cannot dump suspended sequence \"%s\"", seq.Name).
-			WithDetail("%s", engine.Held.Reason()).
+			WithDetail("%s", missing.Position.Reason()).
 			WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
 	}
 
-	if s.Database().Suspension(seq) == engine.DefinitionDiffers {
+	if missing.Secret == engine.DefinitionDiffers {
 		// An error would let any owner block the database's dumps.
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "suspended sequence \"%s\" is dumped as exhausted", seq.Name).
 			WithDetail("%s", engine.DefinitionDiffers.Reason()))

@@ -165,7 +165,7 @@ func visibleLabels(
 	list := slices.DeleteFunc(stored, (*engine.SecurityLabel).Internal)
 	for seq := range sequences {
 		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq) &&
-			slices.Contains([]engine.Cause{"", engine.SecretInUse}, env.Database().Suspension(seq))
+			slices.Contains([]engine.Cause{"", engine.SecretInUse}, env.Database().MarkedCause(seq))
 		if text := seqlabel.Of(seq, env.Database().Audited(seq.OID)).Text(showSecret); text != "" {
 			list = append(list, &engine.SecurityLabel{
 				Class:    engine.ClassRelation,

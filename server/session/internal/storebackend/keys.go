@@ -49,3 +49,10 @@ func (b *Backend) Hold() {
 	b.store.SuspendKeys()
 	b.store.Hold(b.index, "hold")
 }
+
+// KeyOverview returns what the metrics and the console show about keys and suspensions.
+func (b *Backend) KeyOverview() *engine.KeyOverview {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.store.KeyOverview()
+}
