@@ -40,6 +40,10 @@ const (
 	// This marker is on a sequence.
 
 	columnKeptKeys = -16 // The text is the DumpedKeys that DROP EXTENSION has kept (keys_kept.go).
+
+	// This marker on a sequence needs no format. A release that ignores it resumes the sequence regardless.
+
+	columnDoubts = -17 // The text is what seqd advance doubts about the suspended sequence (doubts.go).
 )
 
 // HasMarker reports whether the database contains the given marker, regardless of its text.

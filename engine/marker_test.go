@@ -18,6 +18,7 @@ func TestMarkersKeepTheirStoredForm(t *testing.T) {
 	s.must(tx.ResumeHeld(seq))
 	s.must(tx.SetDumpedKeys(seq, keys))
 	s.must(tx.SetIDOffset(seq, 1000))
+	s.must(tx.SetDoubts(seq, "no-ids"))
 	s.must(tx.SetKeptKeys(seq, DumpedKeys{Suspended: true}))
 
 	written := func(column int32) *Comment {
@@ -48,6 +49,7 @@ func TestMarkersKeepTheirStoredForm(t *testing.T) {
 		{KeysSuppliedMarker(1), ClassRelation, -14, "keys supplied"},
 		{written(columnIDOffset), ClassRelation, -15, "1000"},
 		{written(columnKeptKeys), ClassRelation, -16, "keys=suspended"},
+		{written(columnDoubts), ClassRelation, -17, "no-ids"},
 	} {
 		if c.marker == nil {
 			t.Errorf("marker %d was not written", c.column)
@@ -76,7 +78,7 @@ func TestMarkersHaveDistinctNumbers(t *testing.T) {
 		names[number] = name
 	}
 
-	if len(names) != 16 {
-		t.Errorf("marker.go has %d numbers, want 16; add a new marker to TestMarkersKeepTheirStoredForm", len(names))
+	if len(names) != 17 {
+		t.Errorf("marker.go has %d numbers, want 17; add a new marker to TestMarkersKeepTheirStoredForm", len(names))
 	}
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,9 +55,13 @@ var ownPrivileges = []struct{ object, sql, want string }{
 		"lost lost lost lost lost"},
 	{"seqd.suspended_sequences", "SELECT count(*) FROM seqd.suspended_sequences()", "1 1 1 1 1"},
 	{"seqd.has_stale_keys", "SELECT seqd.has_stale_keys('s')", "f f f f f"},
+	{"seqd.doubts", "SELECT seqd.doubts('lost') = ''", "t t t t t"},
+	{"seqd.set_doubts", "SELECT seqd.set_doubts('lost', 'x')", "denied denied denied denied t"},
 	{"seqd.resume", "SELECT seqd.resume('lost')", "denied denied denied denied t"},
 	{"seqd.resume_keys", "SELECT seqd.resume_keys('lost', 5)", "denied denied denied denied t"},
 	{"seqd.remove_key_offset", "SELECT seqd.remove_key_offset('s')", "denied denied denied denied f"},
+	{"seqd.on_hold", "SHOW seqd.on_hold", "off off off off off"},
+	{"seqd.on_hold", "SELECT set_config('seqd.on_hold', 'on', true)", "55P02 55P02 55P02 55P02 55P02"},
 	{"seqd.restored", "SHOW seqd.restored", "off off off off off"},
 	{"seqd.restored", "SELECT set_config('seqd.restored', 'on', true)", "55P02 55P02 55P02 55P02 55P02"},
 
@@ -109,7 +114,8 @@ func TestOwnPrivileges(t *testing.T) {
 		}
 	}
 
-	declared = append(declared, "seqd.restored")
+	declared = append(declared, "seqd.restored", "seqd.on_hold")
+	declared = slices.Compact(slices.Sorted(slices.Values(declared))) // Overloads share their rows.
 	for _, object := range declared {
 		if !tested[object] {
 			t.Errorf("%s has no row in ownPrivileges", object)

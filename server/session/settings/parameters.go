@@ -210,6 +210,8 @@ var seqdParameters = []parameter{
 	{Name: VersionParameter, Default: "15", kind: integer, minText: "15", maxText: "9999", context: user,
 		Description: "Sets the major version of PostgreSQL that new sessions report.",
 		extra:       "The system catalogs remain those of version 15, which psql, pg_dump, pg_dumpall and pg_restore always see."},
+	{Name: "seqd.on_hold", Default: "off", kind: boolean, context: internal,
+		Description: "Shows whether the cluster is on hold after a restore or a recovery."},
 	{Name: "seqd.restored", Default: "off", kind: boolean, context: internal,
 		Description: "Shows whether a restore or a recovery may be unfinished."},
 	{Name: "seqd.version", Default: "unknown", context: internal,

@@ -41,28 +41,35 @@ func schemaAndName(db *engine.Database, seq *engine.Sequence) (schema, qualified
 type resumption struct {
 	s        Session
 	seq      *engine.Sequence
-	skip     uint64
-	cause    engine.Cause
-	ordinary bool // The skip applies to the ordinary counter too.
-	skipped  bool // The call has skipped values.
+	missing  engine.Missing // What was missing when the call began.
+	onlyKeys bool           // The call is seqd.resume_keys.
+	stated   bool           // The call has a skip, which may be 0.
+	skip     uint64         // Number of values that the ordinary counter skips.
+	keySkip  uint64         // Number of values that each key skips.
+	skipped  bool           // The call has skipped values.
 }
 
+// newResumption reads the arguments of a call. The last skip is for the keys.
 func newResumption(s Session, a []Value) (*resumption, error) {
 	seq, err := ownedSequence(s, a[0])
 	if err != nil {
 		return nil, err
 	}
 
-	skip := a[1].Int()
-	if skip < 0 {
-		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
+	r := &resumption{s: s, seq: seq, stated: len(a) > 1}
+	for i, skip := range a[1:] {
+		if skip.Int() < 0 {
+			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "%s must not be negative: %d",
+				[]string{"skip", "key_skip"}[i], skip.Int())
+		}
+		r.keySkip = uint64(skip.Int())
 	}
 	if err := checkHasSecret(s, seq); err != nil {
 		return nil, err
 	}
 
-	missing, _, err := new(keyext.Reader).Missing(s, seq)
-	return &resumption{s: s, seq: seq, skip: uint64(skip), cause: missing.Cause()}, err
+	r.missing, _, err = new(keyext.Reader).Missing(s, seq)
+	return r, err
 }
 
 // checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
@@ -75,22 +82,28 @@ func checkHasSecret(s Session, seq *engine.Sequence) error {
 	return nil
 }
 
-// resume implements seqd.resume. The skip also applies to the ordinary counter, unless only the keys are suspended
-// and there is no hold.
+// resume implements seqd.resume. With key_skip, the argument skip applies only to the ordinary counter. Without it,
+// skip applies to the keys, and also to the ordinary counter unless only the keys are suspended and there is no hold.
 func resume(s Session, _ *Call, a []Value) (Value, error) {
 	r, err := newResumption(s, a)
 	if err != nil {
 		return Value{}, err
 	}
-	if err := r.warnIfUnchecked(true); err != nil {
+
+	hasKeySkip := len(a) == 3
+	if hasKeySkip || (r.stated && (!r.missing.Cause().OfKeys() || s.Catalog().OnHold())) {
+		r.skip = uint64(a[1].Int())
+	}
+	if err := r.checkKeyed(); err != nil && hasKeySkip && r.keySkip > 0 {
+		return Value{}, err
+	}
+	if err := r.checkEvidence(); err != nil {
 		return Value{}, err
 	}
 
-	held := r.cause == engine.Held
-	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
-
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
-	if (r.skip > 0 && r.ordinary) || (held && r.seq.Order == engine.OrderNode) {
+	held := r.missing.Position != ""
+	if r.skip > 0 || (held && r.seq.Order == engine.OrderNode) {
 		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
 			return Value{}, err
 		}
@@ -119,60 +132,22 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	if err := r.checkKeyed(); err != nil && r.skip > 0 {
+
+	r.onlyKeys = true
+	if err := r.checkKeyed(); err != nil && r.keySkip > 0 {
 		return Value{}, err
 	}
-	if err := r.warnIfUnchecked(false); err != nil {
+	if err := r.checkEvidence(); err != nil {
 		return Value{}, err
 	}
-	if r.cause == engine.Held {
+	if cause := r.missing.Position; cause != "" {
 		_, name := schemaAndName(s.Database(), r.seq)
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).
-			WithHint("%s", r.cause.Hint(name)))
+			WithHint("%s", cause.Hint(name)))
 	}
 
 	resumed, err := r.finish()
 	return pgtypes.NewBool(resumed), err
-}
-
-// warnIfUnchecked warns if the call resumes what a restore has left, although nothing has compared it with the IDs in
-// use. A sequence with keys is judged by those alone, because few applications use its ordinary counter too. The
-// argument says whether the call also ends the hold of that counter.
-func (r *resumption) warnIfUnchecked(endsHold bool) error {
-	if r.skip > 0 || (r.cause != engine.Held && r.cause != engine.LostAllocations) {
-		return nil
-	}
-
-	tx, err := r.s.CatalogChanges("seqd.resume")
-	if err != nil {
-		return err
-	}
-	if err := r.s.CatchUp(); err != nil {
-		return err
-	}
-
-	keys, err := r.s.Counters(r.seq.OID)
-	if err != nil {
-		return err
-	}
-
-	const remedy = "Before clients use the sequence, run seqd advance, or "
-	switch {
-	case tx.ResumesKeys(r.seq.OID) && keys.Len() > 0, len(tx.LoadedKeys(r.seq)) > 0:
-	case keys.Stale():
-		r.s.Notice(sqlstate.Warningf(sqlstate.Warning,
-			"the keys of sequence \"%s\" are resumed, but none has been loaded since the restore", r.seq.Name).
-			WithDetail("Each key continues from the restored data, and repeats any values that were returned later.").
-			WithHint(remedy + "insert the last value of every key into sequence_keys."))
-	case !endsHold || r.cause != engine.Held || keys.Len() > 0 || r.seq.Params.Cycle:
-	case !tx.AdvancedInHold(r.seq, r.s.Replicated(r.seq.OID)):
-		r.s.Notice(sqlstate.Warningf(sqlstate.Warning,
-			"sequence \"%s\" is resumed, but has not been advanced since the restore", r.seq.Name).
-			WithDetail("If its IDs are in use anywhere, it can return them again.").
-			WithHint(remedy + "pass the IDs in use to seqd.advance or seqd.advance_shuffled."))
-	}
-
-	return nil
 }
 
 // checkKeyed returns an error if the sequence cannot have keys, and no dump has announced any.
@@ -183,12 +158,19 @@ func (r *resumption) checkKeyed() *sqlstate.Error {
 	return engine.CheckKeyed(r.seq)
 }
 
-// finish calls resumeKeys. It warns if the call has only skipped values, as when a script runs a second time.
+// finish calls resumeKeys, and removes the doubts unless the sequence stays held. It warns if the call has only skipped
+// values, as when a script runs a second time.
 func (r *resumption) finish() (bool, error) {
+	if staysHeld := r.onlyKeys && r.missing.Position != ""; !staysHeld {
+		if err := storeDoubts(r.s, "seqd.resume", r.seq, ""); err != nil {
+			return false, err
+		}
+	}
+
 	resumed, err := r.resumeKeys()
-	if err == nil && r.skipped && r.cause == "" && !resumed {
+	if err == nil && r.skipped && r.missing.Cause() == "" && !resumed {
 		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" was not suspended, but skips %d values",
-			r.seq.Name, r.skip).
+			r.seq.Name, max(r.skip, r.keySkip)).
 			WithDetail("A skip applies even if there is nothing to resume, so repeating it leaves another gap.").
 			WithHint("To skip values only once, resume only the sequences in seqd.suspended_sequences."))
 	}
@@ -199,28 +181,28 @@ func (r *resumption) finish() (bool, error) {
 // resumeKeys resumes and skips the keys, if the sequence can have any.
 func (r *resumption) resumeKeys() (bool, error) {
 	db := r.s.Database()
-	if kept := db.KeptKeys(r.seq.OID); kept.Suspended || (kept.Offset != 0 && r.skip > 0) {
+	if kept := db.KeptKeys(r.seq.OID); kept.Suspended || (kept.Offset != 0 && r.keySkip > 0) {
 		err := changeKeptKeys(r.s, "seqd.resume", r.seq, func(kept *engine.DumpedKeys) {
 			kept.Suspended = false
-			kept.Offset = sequence.AddSaturated(kept.Offset, r.skip)
+			kept.Offset = sequence.AddSaturated(kept.Offset, r.keySkip)
 		})
 		if err != nil || db.MarkedCause(r.seq) == "" { // Otherwise a dump has suspended the sequence too.
 			return kept.Suspended, err
 		}
 	}
 
-	if (r.cause == "" && r.skip == 0) || r.checkKeyed() != nil {
+	if (r.missing.Cause() == "" && r.keySkip == 0) || r.checkKeyed() != nil {
 		return false, nil
 	}
 
-	resumed, skipped, err := r.s.ResumeKeys(r.seq, r.skip)
+	resumed, skipped, err := r.s.ResumeKeys(r.seq, r.keySkip)
 	r.skipped = r.skipped || skipped
 
-	if err == nil && r.skip > 0 {
+	if err == nil && r.keySkip > 0 {
 		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values",
-			r.seq.Name, r.skip).
+			r.seq.Name, r.keySkip).
 			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset.")
-		if !r.ordinary {
+		if r.skip == 0 {
 			notice = notice.WithDetail("Only keys skip values. To move nextval without a key, call seqd.advance.")
 		}
 		r.s.Notice(notice)

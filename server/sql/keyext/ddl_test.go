@@ -225,10 +225,10 @@ func TestResumeThenAllocate(t *testing.T) {
 	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
 	c.server.Hold()
 	c.expect("SELECT nextval('s', 'a')", "seqd.resume")
-	c.expect("SELECT seqd.resume('s'); SELECT nextval('s', 'a')", "Commit the transaction first")
-	c.expect("SELECT seqd.resume('s'); SELECT nextval('s')", "Commit the transaction first")
-	c.expect("SELECT seqd.resume('s')", "")
-	c.expect("SELECT seqd.resume('s'); SELECT nextval('s', 'a')", "[[1]]")
+	c.expect("SELECT seqd.resume('s', 0); SELECT nextval('s', 'a')", "Commit the transaction first")
+	c.expect("SELECT seqd.resume('s', 0); SELECT nextval('s')", "Commit the transaction first")
+	c.expect("SELECT seqd.resume('s', 0)", "")
+	c.expect("SELECT seqd.resume('s', 0); SELECT nextval('s', 'a')", "[[1]]")
 }
 
 // TestLoadGetsTheOffsetOfItsTime loads a key before and after the transaction's own changes of an offset of 100.

@@ -51,7 +51,7 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 	c.expect("SELECT setting FROM pg_settings WHERE name = 'seqd.restored'", "[[on]]")
 
 	c.expect("SELECT seqd.end_hold()", "55000 cannot end the hold")
-	c.expect("SELECT bool_and(seqd.resume(sequence)) FROM seqd.suspended_sequences", "[[t]]")
+	c.expect("SELECT bool_and(seqd.resume(sequence, 0)) FROM seqd.suspended_sequences", "[[t]]")
 	c.expect("CREATE TABLE migrated (id serial); SELECT seqd.resume('migrated_id_seq'); INSERT INTO migrated DEFAULT VALUES", "")
 	c.expect("SELECT seqd.end_hold(), seqd.end_hold()", "[[t f]]")
 
@@ -69,7 +69,7 @@ func TestKeysAreStaleUntilALoad(t *testing.T) {
 		"BEGIN; INSERT INTO sequence_keys VALUES ('s', 'k', 9); ROLLBACK": "[[t]]",
 		"INSERT INTO sequence_keys VALUES ('s', 'k', 1)":                  "[[f]]",
 		"INSERT INTO sequence_requests VALUES ('s', 'k', 'r', 9)":         "[[f]]",
-		"SELECT seqd.resume_keys('s')":                                    "[[f]]",
+		"SELECT seqd.resume_keys('s', 0)":                                 "[[f]]",
 	} {
 		c, _ := startHeld(t, setUp+"; INSERT INTO sequence_keys VALUES ('s', 'k', 1); CREATE SEQUENCE keyless; CREATE TABLE t ()")
 		c.expect(sql, "")
@@ -94,7 +94,7 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 		"ALTER SEQUENCE mixed MINVALUE 2000000 MAXVALUE 4000000 START 2000000 RESTART",
 		"SELECT seqd.advance('s', 40)",
 		"SELECT seqd.resume_keys('s')",
-		"BEGIN; SELECT seqd.resume('s'), seqd.resume('mixed'); ROLLBACK",
+		"BEGIN; SELECT seqd.resume('s'), seqd.resume('mixed', 0); ROLLBACK",
 	} {
 		c.expect(sql, "")
 		for _, call := range []string{"SELECT nextval('s')", nextKey, "SELECT nextval('mixed')"} {
@@ -110,7 +110,7 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 func TestSkipIsAppliedOrFails(t *testing.T) {
 	c, _ := startHeld(t,
 		setUp+"; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE small MAXVALUE 10; CREATE SEQUENCE mixed "+shuffled)
-	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down'), seqd.resume('down', 100), seqd.resume('mixed', 100)",
+	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down', 0), seqd.resume('down', 100), seqd.resume('mixed', 100)",
 		"[[t t f t]]")
 	c.expect("SELECT nextval('s'), nextval('s', 'k'), nextval('down'), seqd.position_of('mixed', nextval('mixed'))",
 		"[[101 101 -201 1000101]]")
@@ -252,27 +252,27 @@ func TestSkipWithoutSuspensionWarns(t *testing.T) {
 	warns("DROP EXTENSION seqd_keys CASCADE; SELECT seqd.resume('s', 10)", 1)
 }
 
-func TestResumingWithoutACheckWarns(t *testing.T) {
+func TestResumingWithoutEvidenceFails(t *testing.T) {
 	const (
-		keysWarning     = "none has been loaded since the restore"
-		positionWarning = "has not been advanced since the restore"
-		loadSameValue   = "INSERT INTO sequence_keys VALUES ('s', 'k', 1)"
+		noKeys        = "none has been loaded since the restore"
+		notAdvanced   = "has not been advanced since the restore"
+		loadSameValue = "INSERT INTO sequence_keys VALUES ('s', 'k', 1)"
 	)
 
 	for _, x := range []struct{ before, call, want string }{
-		{"", "SELECT seqd.advance('s', 1000), seqd.resume('s')", keysWarning},
-		{"", "SELECT seqd.resume_keys('s')", keysWarning},
-		{"BEGIN; " + loadSameValue + "; ROLLBACK", "SELECT seqd.resume('s')", keysWarning},
+		{"", "SELECT seqd.advance('s', 1000), seqd.resume('s')", noKeys},
+		{"", "SELECT seqd.resume_keys('s')", noKeys},
+		{"BEGIN; " + loadSameValue + "; ROLLBACK", "SELECT seqd.resume('s')", noKeys},
 		{loadSameValue, "SELECT seqd.resume('s')", ""},
 		{"", loadSameValue + "; SELECT seqd.resume('s')", ""},
 		{"INSERT INTO sequence_requests VALUES ('s', 'k', 'r', 2)", "SELECT seqd.resume('s')", ""},
 		{"SELECT seqd.resume_keys('s', 10)", "SELECT seqd.resume('s')", ""},
 
-		{"", "SELECT seqd.resume('plain')", positionWarning},
-		{"", "SELECT seqd.resume('mixed')", positionWarning},
-		{"GRANT USAGE ON plain TO PUBLIC", "SELECT seqd.resume('plain')", positionWarning},
-		{"", "GRANT USAGE ON plain TO PUBLIC; SELECT seqd.resume('plain')", positionWarning},
-		{"CREATE SEQUENCE again", "SELECT seqd.resume('again')", positionWarning},
+		{"", "SELECT seqd.resume('plain')", notAdvanced},
+		{"", "SELECT seqd.resume('mixed')", notAdvanced},
+		{"GRANT USAGE ON plain TO PUBLIC", "SELECT seqd.resume('plain')", notAdvanced},
+		{"", "GRANT USAGE ON plain TO PUBLIC; SELECT seqd.resume('plain')", notAdvanced},
+		{"CREATE SEQUENCE again", "SELECT seqd.resume('again')", notAdvanced},
 		{"CREATE SEQUENCE again; SELECT seqd.advance('again', 7)", "SELECT seqd.resume('again')", ""},
 		{"", "CREATE SEQUENCE migrated; SELECT seqd.resume('migrated')", ""},
 		{"SELECT seqd.advance('plain', 1)", "SELECT seqd.resume('plain')", ""}, // It was far enough already.
@@ -282,6 +282,7 @@ func TestResumingWithoutACheckWarns(t *testing.T) {
 		{"", "SELECT seqd.advance_shuffled('mixed', '{}'), seqd.resume('mixed')", ""},
 		{"SELECT seqd.advance_shuffled('mixed', '{}')", "SELECT seqd.resume('mixed')", ""},
 		{"", "SELECT seqd.resume('mixed', 10)", ""},
+		{"", "SELECT seqd.resume('s', 0), seqd.resume('plain', 0), seqd.resume('mixed', 0, 0)", ""},
 		{"", "SELECT seqd.resume('ring')", ""},
 	} {
 		t.Run(x.before+"|"+x.call, func(t *testing.T) {
@@ -295,12 +296,18 @@ func TestResumingWithoutACheckWarns(t *testing.T) {
 				other.expect(x.before, "")
 			}
 
-			c.expectNotice(x.call, x.want)
+			if x.want == "" {
+				c.expectNotice(x.call, "")
+				return
+			}
+
+			c.expect(x.call, x.want)
+			c.expect("SELECT count(*) FROM seqd.suspended_sequences WHERE sequencename IN ('s', 'plain', 'mixed')", "[[3]]")
 		})
 	}
 }
 
-// The procedure that deletes request IDs loads keys too, which silences the warning of seqd.resume.
+// The procedure that deletes request IDs loads keys too, which seqd.resume takes for evidence.
 func TestReloadingRestoredKeysWarns(t *testing.T) {
 	const (
 		warning = "still have the values from the restored data"

@@ -87,7 +87,7 @@ func TestResumeTakesEffectAtCommit(t *testing.T) {
 	c.expect("CREATE SEQUENCE s; SECURITY LABEL FOR seqd_keys ON SEQUENCE s IS 'keys=present offset=100'", "")
 	loader.expect(dumpHeader, "")
 	loader.expect(setval, "")
-	c.expect("SELECT seqd.resume('s')", "CREATE EXTENSION") // The offset would be lost.
+	c.expect("SELECT seqd.resume('s', 0)", "CREATE EXTENSION") // The offset would be lost.
 	c.expect("CREATE EXTENSION seqd_keys", "")
 	c.expect("SELECT suspended FROM seqd.stat_keys()", "[[t]]")
 	c.expect(loadKey+"; SELECT seqd.resume('s'); "+nextKey,

@@ -1,0 +1,155 @@
+package function
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/pgtypes"
+)
+
+// A call of seqd.resume or seqd.resume_keys with a skip is the operator's statement that no value will repeat. A call
+// without a skip needs evidence of that, and this file judges the evidence.
+
+func init() {
+	register(map[string]Func{"seqd.doubts": doubts, "seqd.set_doubts": setDoubts})
+}
+
+// checkEvidence returns an error if a call without a skip would resume a sequence that nothing has compared with the
+// IDs in use. A sequence with keys is judged by those alone, because few applications use its ordinary counter too.
+func (r *resumption) checkEvidence() error {
+	if r.stated || r.missing.Cause() == "" {
+		return nil
+	}
+
+	tx, err := r.s.CatalogChanges("seqd.resume")
+	if err != nil {
+		return err
+	}
+	if r.missing.Keys != "" { // An open transaction may be loading the keys.
+		if err := r.s.LockKeys(r.seq.OID, keyext.OffsetLock); err != nil {
+			return err
+		}
+	}
+	if err := r.s.CatchUp(); err != nil {
+		return err
+	}
+
+	missing, keys, err := new(keyext.Reader).Missing(r.s, r.seq)
+	if err != nil || missing.Cause() == "" {
+		return err
+	}
+
+	endsHold := missing.Position != "" && !r.onlyKeys
+	hasKeys := keys.Len() > 0
+	reject := func(format, detail, remedy string) error {
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, r.seq.Name).WithDetail("%s", detail).
+			WithHint("%s %s", remedy, r.skipHint(endsHold, hasKeys || missing.Keys == engine.KeysNotLoaded))
+	}
+	changesKeys := func(c engine.ChangeKeys) bool { return c.Sequence == r.seq.OID }
+
+	switch {
+	case r.s.Database().Doubts(r.seq.OID) != "":
+		return reject("cannot resume sequence \"%s\" without a skip",
+			"seqd advance has found that its IDs may repeat.",
+			"Fix what seqd advance has reported, and run seqd advance --resume again.")
+	case missing.Keys == engine.KeysNotLoaded && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
+		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
+			"Every key would start again at START, and repeat the values that the source has returned.",
+			"Insert the keys into sequence_keys, and try again.")
+	case missing.Cause() != engine.Held && missing.Cause() != engine.LostAllocations:
+	case tx.ResumesKeys(r.seq.OID) && hasKeys, len(tx.LoadedKeys(r.seq)) > 0:
+	case keys.Stale():
+		return reject("cannot resume the keys of sequence \"%s\", because none has been loaded since the restore",
+			"Each key would continue from the restored data, and repeat any values that were returned later.",
+			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and try again.")
+	case !endsHold || hasKeys || r.seq.Params.Cycle:
+	case !tx.AdvancedInHold(r.seq, r.s.Replicated(r.seq.OID)):
+		return reject("cannot resume sequence \"%s\", because it has not been advanced since the restore",
+			"If its IDs are in use anywhere, it could return them again.",
+			"Run seqd advance --resume, or pass the IDs in use to seqd.advance or seqd.advance_shuffled and try again.")
+	}
+
+	return nil
+}
+
+// skipHint explains how to choose the skip, and ends with the statement. That statement skips keys only if the sequence
+// is known to have some, or if the call concerns nothing else, because such a skip also applies to all future keys.
+func (r *resumption) skipHint(endsHold, hasKeys bool) string {
+	const (
+		n = "N greater than the number of values that the sequence"
+		k = "K greater than the number of values that its busiest key"
+	)
+
+	choice, call := k, "seqd.resume_keys(%s, skip => K)"
+	switch {
+	case endsHold && hasKeys:
+		choice, call = n+", and "+k+",", "seqd.resume(%s, skip => N, key_skip => K)"
+	case endsHold:
+		choice, call = n, "seqd.resume(%s, skip => N, key_skip => 0)"
+	}
+
+	_, name := schemaAndName(r.s.Database(), r.seq)
+	return fmt.Sprintf("To skip values instead, choose %s can have returned since the data was saved. "+
+		"Choose 0 if it was never used or is known to be far enough. Never skip gapless numbers. Then run: SELECT %s;",
+		choice, fmt.Sprintf(call, "'"+strings.ReplaceAll(name, "'", "''")+"'"))
+}
+
+// doubts implements seqd.doubts. Like the suspension, the result is public.
+func doubts(s Session, _ *Call, a []Value) (Value, error) {
+	defer s.IgnoreReads()()
+
+	seq, err := s.Sequence(engine.OID(a[0].OID()))
+	if err != nil {
+		return Value{}, err
+	}
+
+	missing, _, err := new(keyext.Reader).Missing(s, seq)
+	if err != nil || missing.Cause() == "" {
+		return pgtypes.NewText(""), err
+	}
+
+	return pgtypes.NewText(s.Database().Doubts(seq.OID)), nil
+}
+
+// setDoubts implements seqd.set_doubts. It returns false, and stores no text, if the sequence is not suspended.
+func setDoubts(s Session, _ *Call, a []Value) (Value, error) {
+	seq, err := ownedSequence(s, a[0])
+	if err != nil {
+		return Value{}, err
+	}
+
+	text := strings.Clone(a[1].Text())
+	if err := engine.CheckDoubts(text); err != nil {
+		return Value{}, err
+	}
+
+	missing, _, err := new(keyext.Reader).Missing(s, seq)
+	if err != nil {
+		return Value{}, err
+	}
+
+	suspended := missing.Cause() != ""
+	if !suspended {
+		text = ""
+	}
+
+	return pgtypes.NewBool(suspended), storeDoubts(s, "seqd.set_doubts", seq, text)
+}
+
+// storeDoubts replaces the doubts about a sequence. It writes nothing if they stay the same.
+func storeDoubts(s Session, function string, seq *engine.Sequence, text string) error {
+	if s.Database().Doubts(seq.OID) == text {
+		return nil
+	}
+
+	tx, err := s.CatalogChanges(function)
+	if err != nil {
+		return err
+	}
+
+	return tx.SetDoubts(seq.OID, text)
+}
