@@ -36,7 +36,7 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	must.OK(t, standby.Restart())
 	must.OK(t, standby.Promote())
 
-	s.expect(`^0 seqd: warning: .*failed over.*--hold`,
+	s.expect(`^0 seqd: warning: .*failed over`,
 		s.seqd("backup", "--archive", s.url, filepath.Join(t.TempDir(), "backup")))
 	s.restartAll("--archive", s.url)
 	s.awaitWaiting(n, `on hold, because PostgreSQL has failed over.*add --complete`)
@@ -49,7 +49,7 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	}
 
 	s.sql(n.sql, "INSERT INTO sequence_keys VALUES ('invoices', 'acme', 2)")
-	s.sql(n.sql, "SELECT seqd.resume(s) FROM unnest('{plain,events,invoices}'::regclass[]) s")
+	s.sql(n.sql, "SELECT seqd.resume(s, 1000000, 0) FROM unnest('{plain,events,invoices}'::regclass[]) s")
 	s.sql(n.sql, "SELECT seqd.end_hold()")
 	s.allocate()
 }

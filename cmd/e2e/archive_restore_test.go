@@ -60,7 +60,7 @@ func TestArchiveRestoreAsPasted(t *testing.T) {
 		s.paste(strings.Replace(line, id, strings.Repeat("A", len(id)), 1)))
 	s.awaitWaiting(n, "--from-archive "+id)
 
-	s.expect(`^0 .*restored cluster `+id+`.*holds node first.*added no hold, because`, s.paste(line))
+	s.expect(`^0 .*restored cluster `+id+`.*holds node first.*needs no hold, because`, s.paste(line))
 	s.allocate()
 	s.awaitAttached()
 	s.awaitCommand("margin 1000,", "cluster", "status")

@@ -163,7 +163,7 @@ func TestArchiveCopies(t *testing.T) {
 
 	rehearsed := newArchiveNode(t)
 	restored := newArchiveNode(t)
-	s.expect(`^0 .*take a new backup.*If this was a rehearsal, it has succeeded`,
+	s.expect(`^0 .*If this was a rehearsal, it has succeeded`,
 		s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
 	s.expect(`^0 .*requires --detach`, s.seqd("restore", plain, "--dry-run"))
 	held := newArchiveNode(t)
@@ -177,13 +177,16 @@ func TestArchiveCopies(t *testing.T) {
 	for _, command := range [][]string{
 		{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir},
 	} {
-		s.expect(`^1 .*#restore-procedure.*--detach --hold`, s.seqd(command...))
+		s.expect(`^1 .*#restore-procedure.*--detach\n`, s.seqd(command...))
 		s.expect(`^0 .*does not cover the new cluster`, s.seqd(append(command, "--detach")...))
 	}
 
 	for node, above := range map[*archiveNode]string{rehearsed: "10000000", restored: "2", n: "2"} {
 		s.start(node)
-		s.await("^t$", func() string { return s.ask(node.sql, "SELECT nextval('plain') > "+above) })
+		s.await(`^failed: .*55000`, func() string { return s.ask(node.sql, "SELECT nextval('plain')") })
+		s.sql(node.sql, "SELECT seqd.resume(s, 0) FROM unnest('{plain,events,invoices}'::regclass[]) s")
+		s.sql(node.sql, "SELECT seqd.end_hold()")
+		s.expect("^t$", s.sql(node.sql, "SELECT nextval('plain') > "+above))
 	}
 
 	if s.postgres(contents) != before {
@@ -200,8 +203,8 @@ func TestArchiveCopies(t *testing.T) {
 	s.awaitAttached()
 }
 
-// TestArchiveReplacedByItsBackup restores an archive through a backup file, to get a hold. If the operator forgets to
-// drop the old table, the first advice must not be the restore without a hold.
+// TestArchiveReplacedByItsBackup restores an archive through a backup file. If the operator forgets to drop the old
+// table, the advice must not be to restore that.
 func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	n, file := s.nodes[0], filepath.Join(t.TempDir(), "backup")
@@ -209,10 +212,9 @@ func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s.allocate()
 	s.loseDisks()
 	s.expect(`^0 `, s.seqd("backup", "--archive", s.url, file))
-	s.expect(`^0 .*drop the table seqd_archive`, s.seqd("restore", file, "--hold", "--data-dir", n.dir))
+	s.expect(`^0 .*drop the table seqd_archive`, s.seqd("restore", file, "--data-dir", n.dir))
 	s.start(n, "--archive", s.url)
-	s.awaitCommand(`^2 .*If you have restored or recovered this cluster.*drop the table seqd_archive`+
-		`.*#restore-procedure`, "health")
+	s.awaitCommand(`^2 .*If you have restored or recovered this cluster.*drop the table seqd_archive`, "health")
 	s.postgres("DROP TABLE seqd.seqd_archive")
 	s.awaitCommand(`archive: +attached`, "cluster", "status")
 	s.awaitCommand(`^1 degraded: on hold`, "health")

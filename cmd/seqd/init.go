@@ -57,12 +57,22 @@ func initCluster(c *config.Serve, out, errOut io.Writer) error {
 			return err
 		}
 
+		watch := storage.WatchWaiting(c.DataDir)
+		if watch != nil {
+			defer watch.Close()
+		}
+
 		created, err := createCluster(ctx, c, state)
 		if err != nil {
 			return err
 		}
 
-		return reportInit(c, created, server != nil, out)
+		err = reportInit(c, created, server != nil, out)
+		if watch != nil {
+			waiting.Await(watch)
+		}
+
+		return err
 	})
 }
 
@@ -143,6 +153,5 @@ func reportInit(c *config.Serve, created node.Created, besideServer bool, out io
 	}
 
 	_, err := io.WriteString(out, text)
-	waiting.Await(c.DataDir)
 	return err
 }

@@ -76,9 +76,13 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer warnDetached(s.Archive, os.Stderr)
+	if err := printFounded(out, founded); err != nil {
+		return err
+	}
 
-	return printFounded(out, founded)
+	o := outcome{dataDir: founded.DataDir, oldArchive: s.Archive}
+	_, err = io.WriteString(out, "\n"+o.serverSteps()+holdSteps(founded.Skipped.Sequences > 0))
+	return err
 }
 
 // checkRecoverFlags returns an error if the survivor cannot be recovered with the given flags. The argument differ is
@@ -109,7 +113,9 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 %s
 `, self, advice, s.Preview(recoveryOptions(c)).Summary())
 
-	warnDetached(s.Archive, os.Stderr)
+	if s.Archive != "" {
+		fmt.Fprintf(out, "The archive %s does not cover the new cluster.\n", s.Archive)
+	}
 	if c.DryRun {
 		_, err := fmt.Fprintf(out,
 			"Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n",

@@ -93,7 +93,7 @@ func TestInterruptedMergeCanBeRepeated(t *testing.T) {
 
 	var out strings.Builder
 	c := &config.Cluster{Recover: config.Recover{DataDir: dir, Merge: []string{other}, Hold: true, Yes: true}}
-	if err := recoverNode(c, nil, &out); err != nil || !strings.Contains(out.String(), "seqd advance") {
+	if err := recoverNode(c, nil, &out); err != nil || !strings.Contains(out.String(), "seqd.end_hold()") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -21,7 +22,7 @@ import (
 func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	ctx := context.Background()
 	if c.FromArchive != "" {
-		return fillDataDir(ctx, c, func() error { return restoreArchive(ctx, c, out) })
+		return restoreArchive(ctx, c, out)
 	}
 
 	b, err := loadBackup(c.File, in, errOut)
@@ -38,25 +39,76 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		return err
 	}
 
-	return fillDataDir(ctx, c, func() error { return restoreDataDir(c, b, options, out, errOut) })
-}
-
-// fillDataDir calls write as the owner of the data directory, after it has completed c from a waiting server.
-func fillDataDir(ctx context.Context, c *config.Restore, write func() error) error {
-	return writeAsOwner(c.DataDir, 0o700, func() error {
-		server, err := waiting.Find(ctx, c.DataDir, c.Beside)
-		if server != nil {
-			err = server.ApplyToRestore(c)
-		}
-		if err == nil {
-			err = write()
-		}
-		if err == nil {
-			waiting.Await(c.DataDir)
-		}
-
+	var founded recovery.Founded
+	o, err := fillDataDir(ctx, c, func() (err error) {
+		founded, err = restoreDataDir(c, b, options, out, errOut)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+
+	alternative := testCopy
+	if b.info.Node == archiveNode {
+		alternative = rehearsal
+	}
+
+	o.oldArchive = b.archive
+	if b.info.Node == archiveNode { // Such a file does not name its archive.
+		o.oldArchive = "the URL from which this file was read"
+	}
+
+	_, err = io.WriteString(out, "\n"+alternative+"Otherwise:\n\n"+o.serverSteps()+holdSteps(founded.Skipped.Sequences > 0))
+	return err
+}
+
+// fillDataDir calls write as the owner of the data directory, after it has completed c from a waiting server. It then
+// waits for that server.
+func fillDataDir(ctx context.Context, c *config.Restore, write func() error) (outcome, error) {
+	o := outcome{dataDir: c.DataDir}
+	err := writeAsOwner(c.DataDir, 0o700, func() error {
+		server, err := waiting.Find(ctx, c.DataDir, c.Beside)
+		if err != nil {
+			return err
+		}
+
+		watch := storage.WatchWaiting(c.DataDir)
+		if watch == nil {
+			return write()
+		}
+		defer watch.Close()
+
+		if server == nil || storage.HoldsCluster(c.DataDir) {
+			return errServerChanged(c.DataDir)
+		}
+		if err := server.ApplyToRestore(c); err != nil {
+			return err
+		}
+
+		o.serverArchive = server.ArchiveTarget
+		if o.serverArchive != "" && c.FromArchive == "" && !c.Detach {
+			if err := requireUnused(o.serverArchive, waiting.Archive(watch)); err != nil {
+				return err
+			}
+		}
+		if err := write(); err != nil {
+			return err
+		}
+
+		o.server = waiting.Await(watch)
+		return nil
+	})
+
+	return o, err
+}
+
+// errServerChanged describes a server that has received data before the command, or has begun to wait after it.
+func errServerChanged(dir string) error {
+	if !storage.HoldsCluster(dir) {
+		return errors.New("a server has just begun to wait in the data directory, so nothing was changed; run the command again")
+	}
+	return fmt.Errorf("data directory %s already holds a cluster, so nothing was changed; seqd health shows what its server is waiting for",
+		storage.Absolute(dir))
 }
 
 // loadedBackup is a backup that has been read and verified.
@@ -78,6 +130,11 @@ func (b *loadedBackup) String() string {
 func loadBackup(name string, in io.Reader, errOut io.Writer) (*loadedBackup, error) {
 	size := int64(-1)
 	if name != stdio {
+		if s, err := os.Stat(name); err == nil && s.IsDir() {
+			return nil, fmt.Errorf("%s is a directory, not a backup file. If it is a node's data directory, or a copy of one, run: seqd cluster recover --data-dir %s --dry-run",
+				name, phrase.ShellPath(name))
+		}
+
 		f, err := os.Open(name)
 		if err != nil {
 			return nil, err
@@ -122,12 +179,14 @@ func previewRestore(name string, b *loadedBackup, options recovery.Options, out 
 	return err
 }
 
-// restoreDataDir creates the data directory, and prints the remaining steps of the restore procedure.
-func restoreDataDir(c *config.Restore, b *loadedBackup, options recovery.Options, out, errOut io.Writer) error {
+// restoreDataDir creates the data directory, and reports what it holds.
+func restoreDataDir(
+	c *config.Restore, b *loadedBackup, options recovery.Options, out, errOut io.Writer,
+) (recovery.Founded, error) {
 	other := storage.NestedWith(c.DataDir)
 	founded, err := recovery.Restore(c.DataDir, c.NodeID, b.info, b.header, b.store, b.cluster, options)
 	if err != nil {
-		return err
+		return founded, err
 	}
 
 	if other != "" {
@@ -135,19 +194,8 @@ func restoreDataDir(c *config.Restore, b *loadedBackup, options recovery.Options
 			other, phrase.ShellPath(c.DataDir))
 	}
 	if _, err := fmt.Fprintf(out, "restored the %s\n", b); err != nil {
-		return err
-	}
-	defer warnDetached(b.archive, errOut)
-
-	if err := printFounded(out, founded); err != nil {
-		return err
+		return founded, err
 	}
 
-	alternative := testCopy
-	if b.info.Node == archiveNode {
-		alternative = rehearsal
-	}
-
-	_, err = io.WriteString(out, alternative)
-	return err
+	return founded, printFounded(out, founded)
 }

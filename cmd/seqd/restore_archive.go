@@ -18,6 +18,25 @@ import (
 // restoreArchive implements "seqd restore --from-archive". The new cluster takes over the archive, which fences the old
 // one.
 func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error {
+	var created node.Created
+	o, err := fillDataDir(ctx, c, func() error { return createFromArchive(ctx, c, &created, out) })
+	if err != nil {
+		return err
+	}
+
+	text := o.serverSteps()
+	if created.Decision.Hold {
+		text += holdSteps(created.HasSequences)
+	} else {
+		text += "Before you start the clients, check that the cluster is healthy:\n  seqd health\n"
+	}
+
+	_, err = io.WriteString(out, "\n"+text)
+	return err
+}
+
+// createFromArchive creates the data directory, sets "created", and reports the result.
+func createFromArchive(ctx context.Context, c *config.Restore, created *node.Created, out io.Writer) error {
 	if storage.HoldsCluster(c.DataDir) { // This comes first, because a server that has data shares no --archive.
 		return fmt.Errorf("data directory %s already holds a cluster, so nothing was changed. To replace that cluster, %s",
 			storage.Absolute(c.DataDir), hold.Restore)
@@ -39,7 +58,7 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 		ArchiveFlags: c.ArchiveFlags,
 	})
 
-	created, err := node.Create(ctx, node.Config{DataDir: c.DataDir, NodeID: c.NodeID, Archive: archived})
+	*created, err = node.Create(ctx, node.Config{DataDir: c.DataDir, NodeID: c.NodeID, Archive: archived})
 	if err != nil {
 		return err
 	}
@@ -49,18 +68,23 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 		c.FromArchive, archived.Store.Target(), created.Age.Round(time.Second),
 		storage.Absolute(c.DataDir), created.Node, created.Cluster)
 
-	switch d := created.Decision; {
+	_, err = io.WriteString(out, text+describeDecision(created.Decision))
+	return err
+}
+
+// describeDecision says whether the restore of an archive has a hold, and why.
+func describeDecision(d hold.Decision) string {
+	switch {
+	case d.Overruled:
+		return fmt.Sprintf("The new cluster starts on hold in spite of --complete, because %s.\nUntil the hold ends, %s.\n",
+			d.Reason, hold.Effect)
 	case d.Hold:
-		text += fmt.Sprintf("The new cluster starts on hold, because %s: %s.\nTo end the hold, %s.\n",
-			d.Reason, hold.Effect, hold.Remedy)
+		return fmt.Sprintf("The new cluster starts on hold, because %s.\nUntil the hold ends, %s.\n", d.Reason, hold.Effect)
 	case d.Proven:
-		text += fmt.Sprintf("The restore has added no hold, because %s.\n"+
-			"If the lost cluster has served since, as after a detach, the archive is outdated: %s.\n", d.Reason, hold.Restore)
-	default:
-		text += fmt.Sprintf("WARNING: the restore has added no hold, although %s.\n"+
-			"Unless you know that the archive is complete, add a hold: %s.\n", d.Reason, hold.Restore)
+		return fmt.Sprintf("The new cluster needs no hold, because %s.\n"+
+			"If the lost cluster has served since that record, as after a detach, the archive is outdated: %s.\n",
+			d.Reason, hold.Restore)
 	}
 
-	_, err = io.WriteString(out, text+"A waiting server continues by itself. Stop any other node that has old data, move that aside, and start the node again.\n")
-	return err
+	return fmt.Sprintf("The new cluster has no hold, because you have passed --complete, although %s.\n", d.Reason)
 }

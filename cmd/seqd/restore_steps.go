@@ -8,44 +8,87 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/engine"
 	"seqd/raftfsm/node/recovery"
+	"seqd/raftfsm/node/storage"
 )
 
-// procedure summarizes the restore procedure, with the numbers and titles of the manual. The order matters: a setval
-// or RESTART that is repeated later would undo the step that advances a sequence.
-const procedure = `
-This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the commands for these steps:
-  1. Stop the old cluster and its clients. Make sure that lost nodes cannot come back.
-  2. Start the new cluster, and repeat the lost changes. Unless this node is waiting already, start it with %s. Start any others with empty data directories.
-     The data lacks all later DDL and setval calls. Repeat them now, because they can move a sequence back.
-  3. Advance and resume the sequences. Users of worker IDs have extra steps. Otherwise, run:
-       seqd advance ids.yaml --resume
-     The file says where your IDs are stored; "seqd advance --draft DSN" prints a first draft.
-     When the hold has ended, start the clients, and take a new backup.
-`
+// This file has the output that follows a restore or a recovery. It says only what applies, and ends with the next
+// command.
 
-// testCopy follows the procedure after a restore, whose first step would otherwise stop production for a rehearsal.
-const testCopy = `
-For a test copy, leave production running, and follow docs/backup.md#restoring-a-test-copy instead.
-`
-
-// rehearsal replaces testCopy if the backup was read from an archive, which is how an operator checks it.
-// The operator may instead be replacing an outdated archive, which the new cluster would otherwise offer to restore.
-const rehearsal = `
-If this was a rehearsal, it has succeeded: the archive is intact. Skip these steps, leave the cluster running, and delete the copy.
-Otherwise, once the old cluster has stopped, drop the table seqd_archive before you start the new nodes, and keep the backup file.
-`
-
-// procedureFor completes procedure for a new cluster.
-func procedureFor(f recovery.Founded) string {
-	how := "its usual options"
-	if config.ServiceUserFor(f.DataDir) != "" {
-		how = `"sudo systemctl start seqd"`
-	}
-
-	return fmt.Sprintf(procedure, how)
+// outcome holds what decides the operator's next steps.
+type outcome struct {
+	dataDir string
+	// server is the state of the server that was waiting in the data directory, or noServer.
+	server        storage.WaitState
+	serverArchive string // The archive that this server names, or "".
+	oldArchive    string // The archive that the data was attached to, unless that archive was restored; or "".
 }
 
-// printFounded reports what a restore or a recovery did, and what the operator must do next.
+const noServer storage.WaitState = 0
+
+// testCopy precedes the steps after the restore of a file, which would otherwise stop production for a rehearsal.
+const testCopy = "For a test copy, leave production and its archive alone, and follow docs/backup.md#restoring-a-test-copy.\n"
+
+// rehearsal replaces testCopy if the backup was read from an archive, which is how an operator checks it.
+const rehearsal = "If this was a rehearsal, it has succeeded: the archive is intact. Leave the cluster and its archive alone, and delete the copy.\n"
+
+// serverSteps returns what the operator must do before the new cluster accepts clients.
+//
+// It advises dropping the table only while the new cluster cannot have begun its own archive there.
+func (o outcome) serverSteps() string {
+	var text string
+	switch {
+	case o.oldArchive == "" || o.serverArchive != "":
+	case o.server == noServer:
+		text = fmt.Sprintf("The old archive does not cover the new cluster, and a restore from it would repeat IDs. Before you start the nodes,\n"+
+			"drop the table seqd_archive at %s. Afterward, drop it only if seqd health says so.\n", o.oldArchive)
+	default:
+		text = fmt.Sprintf("The server has no --archive. The old archive does not cover the new cluster, and a restore from it would repeat IDs,\n"+
+			"so drop the table seqd_archive at %s.\n", o.oldArchive)
+	}
+
+	switch o.server {
+	case noServer:
+		how := "its usual options"
+		if config.ServiceUserFor(o.dataDir) != "" {
+			how = `"sudo systemctl start seqd"`
+		}
+		return text + "Start this node with " + how + ", and any others with empty data directories.\n"
+	case storage.AcceptsClients:
+		return text + "The server accepts connections.\n"
+	case storage.AwaitsJoins:
+		return text + "The server accepts connections, but some nodes have not joined it yet; seqd health on those nodes shows why.\n"
+	case storage.AwaitsAnswers:
+		return text + "The server accepts no connections until the other nodes in --join have answered. Start them; seqd health shows the details.\n"
+	case storage.AwaitsDrop:
+		return fmt.Sprintf("The server accepts no connections until the old archive is gone. In %s, run once:\n"+
+			"  DROP TABLE seqd_archive;\n"+
+			"The nodes then create a new archive by themselves. Wait until seqd health no longer says \"unavailable\".\n",
+			o.serverArchive)
+	case storage.AwaitsArchive:
+		return fmt.Sprintf("The server accepts no connections until it can read the archive at %s.\n"+
+			"Make that reachable. Then seqd health says whether you must drop the table seqd_archive.\n", o.serverArchive)
+	case storage.Exited:
+		return text + "The server has stopped. Follow the advice in its server log, and start it again.\n"
+	}
+
+	return text + "The server is still starting. Wait until seqd health no longer says \"unavailable\".\n"
+}
+
+// holdSteps tells the operator how to end the hold. The order matters: a setval or RESTART that is repeated later would
+// undo the advance.
+func holdSteps(hasSequences bool) string {
+	const first = "Keep the old cluster and the clients stopped (" + engine.RestoreProcedure + ").\n" +
+		"Repeat any DDL and setval calls that the data lacks. "
+	if !hasSequences {
+		return first + "If the cluster then still has no sequence, end the hold as a superuser:\n  SELECT seqd.end_hold();\n"
+	}
+
+	return first + "Then advance the sequences past the stored IDs, and end the hold.\n" +
+		"The file says where your IDs are stored; \"seqd advance --draft DSN\" prints a first draft.\n" +
+		"  seqd advance ids.yaml --resume\n"
+}
+
+// printFounded reports what the restore of a file or a recovery did.
 func printFounded(out io.Writer, f recovery.Founded) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s now holds node %s, the only member of the new cluster %s\n%s",
@@ -59,7 +102,6 @@ func printFounded(out io.Writer, f recovery.Founded) error {
 		_ = f.PrintChecklist(&text) // Writing to a strings.Builder cannot fail.
 	}
 
-	text.WriteString(procedureFor(f))
 	_, err = io.WriteString(out, text.String())
 	return err
 }

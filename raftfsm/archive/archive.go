@@ -263,6 +263,7 @@ func (a *Archiver) history() history {
 		wrote:       s.Heartbeat.Written(),
 		paused:      *a.paused.Load(),
 		fromNothing: a.FromNothing,
+		onHold:      a.FSM.Catalog().OnHold(),
 		followed:    a.Followed(),
 		named:       s.Target == a.target(),
 	}

@@ -26,6 +26,7 @@ type history struct {
 	paused  period // The last interruption of the cluster's appends that this process has ended.
 
 	fromNothing bool // See Config.FromNothing.
+	onHold      bool
 	followed    bool // See Config.Followed.
 	writing     bool // The node has followed or served, is the leader, and the last append began less than Timeout ago.
 	named       bool // The node's --archive is the one with which the cluster last wrote.

@@ -107,7 +107,7 @@ func (f *Founder) errUsed(v view, tip candidate, d hold.Decision) error {
 
 	e.Hint = "If that cluster still exists, join it with --join. " +
 		"For the first start of an unrelated cluster, name another database or schema in --archive. " +
-		"If it is lost, " + hold.Restore + ". "
+		"If it is lost, " + hold.Restore + ". To restore a backup file instead of this archive, pass --detach. "
 
 	newer, hasNewer := v.newerThan(tip)
 	switch {
@@ -122,7 +122,7 @@ func (f *Founder) errUsed(v view, tip candidate, d hold.Decision) error {
 			d.Reason, tip.Server)
 	default:
 		e.Hint += "The new cluster will be on hold only if the lost one was. " +
-			"If the last write was before the loss, see that section about an outdated archive instead. "
+			"If the last write was before the loss, the archive is outdated, so do not restore it. "
 	}
 
 	e.Hint += "To restore this archive, run on one node: " +
@@ -155,6 +155,13 @@ func errNotOurs(target string, tip header, h history) error {
 	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
 	if tip.cluster == cluster {
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
+	}
+
+	// This cluster comes from a file or a recovery, and has neither ended its hold nor begun an archive.
+	if tip.cluster != cluster && s.Phase == attachment.None && h.onHold && !h.fromNothing {
+		return e.WithHint("If you have restored or recovered this cluster to replace that one, " +
+			"drop the table seqd_archive there, once. The nodes then create a new archive by themselves. " +
+			"If this is a test copy, leave the table alone, and restart without --archive.")
 	}
 
 	if tip.stage == restorable && tip.cluster != cluster && !s.Attached() && h.fromNothing {

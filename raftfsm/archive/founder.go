@@ -22,6 +22,7 @@ const quietPeriod = 3 * time.Second
 type Founder struct {
 	chain
 	cluster string
+	last    view // The last survey; zero if it has failed.
 }
 
 // NewFounder returns a Founder for the cluster with the given new ID. The caller must call Close.
@@ -35,6 +36,11 @@ func (f *Founder) Close() {
 	f.Store.Disconnect()
 }
 
+// Used reports whether the last check has found any record. If it could not read the archive, known is false.
+func (f *Founder) Used() (used, known bool) {
+	return f.last.has(func(c candidate) bool { return !c.empty() }), f.last.copies != nil
+}
+
 // Check returns an error unless the archive permits a new cluster. It writes nothing.
 func (f *Founder) Check(ctx context.Context) error {
 	_, _, err := f.check(ctx)
@@ -45,6 +51,7 @@ func (f *Founder) Check(ctx context.Context) error {
 // new cluster. Once it has found a copy, it moves the chain to that tip.
 func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err error) {
 	v, err := survey(ctx, f.Store, thoroughly, time.Now)
+	f.last = v
 	if err == nil {
 		c, err = v.forRestore()
 	}
@@ -95,6 +102,7 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 
 	known := f.tip
 	v, err := survey(ctx, f.Store, briefly, time.Now)
+	f.last = v
 	if err == nil {
 		if v.has(func(c candidate) bool { return c.cluster == cluster }) {
 			return nil

@@ -90,6 +90,12 @@ func (a *Archiver) Unrelated() error {
 	return nil
 }
 
+// Unreadable reports whether this node is the leader, and its last attempt has failed to read the archive.
+func (a *Archiver) Unreadable() bool {
+	w := a.writer.Load()
+	return w != nil && w.progress.Load().unreadable
+}
+
 // errChecking is the result of Unready before the store has answered.
 var errChecking = errors.New("the node is checking its --archive")
 

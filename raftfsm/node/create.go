@@ -12,6 +12,7 @@ import (
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/storage"
+	"seqd/raftfsm/skip"
 )
 
 // State is the replicated state of a closed node, from which a new cluster can start. See Config.InitialState.
@@ -35,8 +36,9 @@ func (n *Node) FinalState() *State {
 type Created struct {
 	Cluster, Node string
 	// The remaining fields describe the restore of an archive.
-	Age      time.Duration // Time since the archive was last written.
-	Decision hold.Decision
+	Age          time.Duration // Time since the archive was last written.
+	Decision     hold.Decision
+	HasSequences bool
 }
 
 // Create writes a cluster of one node to an empty data directory or simulated disk, for Open to find. It is the only
@@ -113,8 +115,9 @@ func (c *Config) seed(ctx context.Context, id storage.Identity) (_ storage.Seed,
 		}
 	}
 
+	sequences, _, _ := skip.AtLimit(s.Store)
 	return storage.Seed{Header: s.Header, Store: s.Store, Cluster: s.Cluster},
-		Created{Cluster: id.Cluster, Node: id.Node, Age: s.Age, Decision: s.Decision}, nil
+		Created{Cluster: id.Cluster, Node: id.Node, Age: s.Age, Decision: s.Decision, HasSequences: sequences > 0}, nil
 }
 
 // initialFormat returns the format of a new cluster, which is the newest unless a test needs an older one.

@@ -96,6 +96,19 @@ func (e *emptyNode) publishArchive(problem string) {
 	})
 }
 
+// reportArchive tells a restore in the data directory whether the archive is used.
+func (e *emptyNode) reportArchive() {
+	switch used, known := e.founder.Used(); {
+	case e.vacancy == nil:
+	case !known:
+		e.vacancy.Report(storage.ArchiveUnread)
+	case used:
+		e.vacancy.Report(storage.ArchiveUsed)
+	default:
+		e.vacancy.Report(storage.ArchiveUnused)
+	}
+}
+
 func (e *emptyNode) changed() bool {
 	filled, _ := e.poll() // The next survey reports the error.
 	return filled || e.n.startup.entered.Load() != nil
@@ -115,6 +128,7 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 	n := e.n
 	filled, disturbed := e.poll()
 	if filled {
+		e.vacancy.Report(storage.Starting)
 		return founding.Facts{Own: founding.Own{Kind: founding.Filled}}, nil
 	}
 	if r := n.startup.entered.Swap(nil); r != nil {
@@ -144,6 +158,7 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 
 	if e.founder != nil {
 		e.readArchive(ctx, &f)
+		e.reportArchive()
 	}
 
 	return f, err
@@ -157,6 +172,11 @@ func (e *emptyNode) readArchive(ctx context.Context, f *founding.Facts) {
 			f.Peers[i].Unrelated = e.checkJoin(ctx, s.ClusterID, s.Archive != nil)
 			if f.Peers[i].Unrelated == nil {
 				joinable = &s
+			} else if a := s.Archive; a != nil && a.Option == f.Archive && a.Remedy != "" {
+				// That cluster has found the same archive, and only it knows whether it comes from a restore.
+				relayed := *sqlstate.From(f.Peers[i].Unrelated)
+				relayed.Hint = "The node at " + p.Addr + " advises: " + a.Remedy
+				f.Peers[i].Unrelated = &relayed
 			}
 		}
 	}

@@ -183,6 +183,7 @@ func TestWaitingNodeContinuesAfterCreate(t *testing.T) {
 			if n.ClusterID() != created.Cluster || m.id() != created.Node || n.Format() != engine.NewestFormat {
 				t.Errorf("%s runs in cluster %s with format %d, want %+v", m.id(), n.ClusterID(), n.Format(), created)
 			}
+			time.Sleep(2 * surveyPauseMin) // The node reports that the others have joined.
 			if _, waits := storage.Waiting(m.config.DataDir); waits || time.Since(began) > 3*time.Second {
 				t.Errorf("the node has continued after %v; still waiting: %t", time.Since(began), waits)
 			}

@@ -27,15 +27,20 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 		return nil, err
 	}
 
+	var vacancy *storage.Vacancy
+	defer func() {
+		if vacancy != nil {
+			vacancy.Close()
+		}
+	}()
+
 	err := n.openStorage()
 	if errors.Is(err, storage.ErrEmpty) {
-		var vacancy *storage.Vacancy
 		if n.config.keepsDirectory() {
 			if vacancy, err = storage.Occupy(c.DataDir, n.config.settings()); err != nil {
 				return nil, err
 			}
 			n.startup.nearby = storage.NestedWith(c.DataDir)
-			defer vacancy.Close() // A command that has filled the directory waits for this.
 		}
 		err = n.awaitCluster(ctx, vacancy)
 	}
@@ -53,6 +58,10 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 		return nil, err
 	}
 
+	if filled := vacancy; filled != nil && !n.startup.joining {
+		vacancy = nil
+		n.startup.writers.Go(func() { n.reportStart(filled) })
+	}
 	if err := n.becomeReady(ctx); err != nil {
 		return nil, n.abandon(err)
 	}

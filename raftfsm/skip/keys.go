@@ -34,21 +34,10 @@ func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence
 	}
 }
 
-// String returns the instructions for the operator, or "" if nothing is suspended.
+// String returns the instructions for the operator, or "" if no sequence has keys.
 func (k Suspended) String() string {
-	if len(k.databases) == 0 {
-		return ""
-	}
-
 	b := &strings.Builder{}
 	var names []string
-	for _, db := range k.databases[:min(len(k.databases), shown)] {
-		names = append(names, quote(db.Name))
-	}
-
-	printList(b, "databases in which every nextval with a key fails until you resume its sequence",
-		len(k.databases), names)
-	names = nil
 	count := 0
 
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {

@@ -16,7 +16,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"seqd/cmd/seqd/config"
 	"seqd/protocol/connstring"
@@ -113,19 +112,6 @@ func In(dir string) (*Settings, error) {
 	}
 
 	return s, nil
-}
-
-// continueWait limits how long a command waits for the server to continue. A standalone server needs about a second,
-// but a node with --join also waits for the others.
-const continueWait = 5 * time.Second
-
-// Await returns once the server that was waiting in a data directory is ready, or soon if it is not.
-func Await(dir string) {
-	for end := time.Now().Add(continueWait); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if _, waits := storage.Waiting(dir); !waits {
-			return
-		}
-	}
 }
 
 // comparison collects the settings in which a command differs from the waiting server.

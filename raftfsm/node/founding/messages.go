@@ -44,7 +44,8 @@ func (f Facts) nothingFound() Decision {
 	if f.Archive != "" {
 		others += "If an archive has it, check that --archive names that database. "
 	}
-	lost := "If it is lost, " + hold.Restore + ". "
+	lost := "If it is lost, " + hold.Restore + ": " +
+		`on one node, run "seqd restore FILE" beside the waiting server, and then "seqd advance ids.yaml --resume". `
 	first := "If this is the first start, "
 	if f.Own.BeforeInit != "" {
 		first += f.Own.BeforeInit + ", and "

@@ -3,9 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,13 +14,14 @@ import (
 type Vacancy struct {
 	path     string // Absolute.
 	settings []byte
+	state    WaitState
 	note     *os.File
 }
 
 // Occupy begins to wait in the directory at path, for which Open has returned ErrEmpty. It creates the directory if
 // necessary. The caller must call Close.
 func Occupy(path string, settings []byte) (*Vacancy, error) {
-	v := &Vacancy{path: Absolute(path), settings: settings}
+	v := &Vacancy{path: Absolute(path), settings: settings, state: ArchiveUnread}
 	if err := v.post(); err != nil {
 		return nil, withPermissionAdvice(err)
 	}
@@ -51,7 +50,7 @@ func (v *Vacancy) post() error {
 		return err
 	}
 
-	_, err = f.Write(v.settings)
+	_, err = f.Write(append([]byte{byte(v.state)}, v.settings...))
 	if err = errors.Join(err, unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)); err == nil {
 		err = os.Rename(f.Name(), d.file(waitingFile))
 	}
@@ -64,22 +63,6 @@ func (v *Vacancy) post() error {
 	}
 	v.note = f
 	return nil
-}
-
-// Waiting returns the settings of the server that waits in the directory at path, if there is one.
-func Waiting(path string) (settings []byte, ok bool) {
-	f, err := os.Open(filepath.Join(path, waitingFile))
-	if err != nil {
-		return nil, false
-	}
-	defer f.Close()
-
-	if !errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK) {
-		return nil, false
-	}
-
-	settings, _ = io.ReadAll(f) // The caller rejects incomplete settings.
-	return settings, true
 }
 
 // Poll reports whether the directory has received data. An error means that it has been changed in another way. The
