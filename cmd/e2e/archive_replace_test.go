@@ -26,6 +26,7 @@ databases:
   app: %s
 sequences:
   plain:
+    keys: none
     queries:
       app: SELECT id FROM orders
 `, last.sql, s.pg.DSN("postgres")), 0o600))

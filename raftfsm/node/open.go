@@ -150,13 +150,14 @@ func (n *Node) openAdmin() {
 // readNotes reads what earlier runs have left in the data directory, and makes the copies of those runs recognizable.
 func (n *Node) readNotes() {
 	n.startup.servesEstimates = n.store.Dir.ServesEstimates()
+	n.startup.lacksHold = n.store.Dir.LacksHold()
 	if n.store.Dir != nil && n.config.Usage != nil {
 		n.config.Usage.Open(filepath.Join(n.config.DataDir, usage.FileName))
 	}
 	n.renewOriginal()
 }
 
-// ServesEstimates reports whether the node may serve from the estimates of a restore or a recovery that had no hold.
+// ServesEstimates reports whether the node may serve from the estimates of a restore or a recovery by release 1.x.
 func (n *Node) ServesEstimates() bool { return n.startup.servesEstimates }
 
 // becomeReady waits until a node whose Raft has started is ready, and has decided to keep its cluster.

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/recovery"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 	"seqd/raftfsm/skip"
 	"seqd/raftfsm/usage"
@@ -205,6 +207,27 @@ func TestRestore(t *testing.T) {
 	}
 	if v := next(t, openAt(t, path).Sequence(id)); v <= last+int64(f.Skipped.Least) {
 		t.Errorf("value %d after %d with %d skipped", v, last, f.Skipped.Least)
+	}
+}
+
+// Release 1.x could restore without a hold. Such a directory gets one at its first start, and only then.
+func TestRestoredWithoutHold(t *testing.T) {
+	path := t.TempDir()
+	must(t, storage.Create(path, "", func(id storage.Identity) storage.Seed {
+		return storage.Seed{
+			Header:  codec.Header{Index: 1, Term: 1, Cluster: id.Cluster},
+			Store:   engine.NewStore(),
+			Cluster: &codec.Cluster{Format: engine.NewestFormat},
+		}
+	}))
+	must(t, os.WriteFile(filepath.Join(path, storage.ChecklistFile), nil, 0o600))
+
+	for _, first := range []bool{true, false} {
+		n := openAt(t, path)
+		if !n.Catalog().OnHold() || n.ServesEstimates() || n.store.Dir.LacksHold() {
+			t.Errorf("first start %t: on hold %t, serves estimates %t", first, n.Catalog().OnHold(), n.ServesEstimates())
+		}
+		closeNode(t, n)
 	}
 }
 

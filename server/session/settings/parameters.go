@@ -228,8 +228,8 @@ func SetSeqdVersion(version string) {
 
 // SetRestored turns the parameter seqd.restored on for all sessions. Call it before the first session starts.
 //
-// A node calls it after a restore without --hold, for as long as the report checklist.tsv is in its data directory.
-// During a hold, the parameter is on even without this call.
+// A node calls it if release 1.x has restored its data without a hold, for as long as the report checklist.tsv is in
+// its data directory. During a hold, the parameter is on even without this call.
 func SetRestored() {
 	p := parameters["seqd.restored"]
 	p.Default = "on"
