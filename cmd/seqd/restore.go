@@ -96,6 +96,10 @@ func fillDataDir(ctx context.Context, c *config.Restore, write func() error) (ou
 		}
 
 		o.server = waiting.Await(watch)
+		if o.server == storage.AwaitsDrop && len(server.Join) > 0 {
+			time.Sleep(waiting.NoticeTime) // Until then, the other nodes advise restoring the old archive.
+		}
+
 		return nil
 	})
 

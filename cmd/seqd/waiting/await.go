@@ -14,6 +14,9 @@ const (
 	archiveWait = 3 * time.Second // An empty server reads its archive every second.
 )
 
+// NoticeTime is how long an empty node needs to find a new cluster, and to tell its clients of it.
+const NoticeTime = 1500 * time.Millisecond
+
 // poll returns the first state of a server that is among the wanted ones, or its state after the given time.
 func poll(w *storage.Watch, limit time.Duration, wanted ...storage.WaitState) storage.WaitState {
 	for end := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
