@@ -9,7 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A hold suspends every sequence of a restored or recovered cluster, with the cause Held.
+// A hold suspends every sequence of a restored or recovered cluster, with the cause Held. It also stops new leases
+// of worker IDs (see package workers), and changes to rows by roles other than superusers (see package session).
 //
 // The catalog has one marker for the hold, and one for each sequence that has been resumed. A sequence is held unless
 // it has the second marker, so a new sequence is held however it was created. Loading a dump or setting a secret can

@@ -68,8 +68,11 @@ func (id *Identity) CurrentRole() *engine.Role {
 	if id.acting != nil {
 		return id.acting
 	}
-	return id.resolveRoles().current
+	return id.OuterRole()
 }
+
+// OuterRole returns the role that is current outside of SECURITY DEFINER functions. It ignores SetActing.
+func (id *Identity) OuterRole() *engine.Role { return id.resolveRoles().current }
 
 // SessionRole returns the session user, which is the login role unless SET SESSION AUTHORIZATION has changed it.
 func (id *Identity) SessionRole() *engine.Role { return id.resolveRoles().session }

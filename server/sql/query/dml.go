@@ -30,6 +30,8 @@ type modification struct {
 	catalog *updatableCatalog
 	// keyTable is set if the statement changes a table of seqd_keys.
 	keyTable keyext.Table
+	// newTable is set if the statement fills the table of CREATE TABLE AS.
+	newTable bool
 	// oldRow and newRow are OLD and NEW in RETURNING. Each is nil unless the statement refers to it.
 	oldRow, newRow *returnedRow
 	// sourceMarker is a column of MERGE's query that is NULL if the target row has no source row. It is nil

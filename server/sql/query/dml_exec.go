@@ -188,6 +188,12 @@ type changer struct {
 // changer starts one of the statement's modifications, and fires its BEFORE STATEMENT triggers. outer is the frame
 // of the enclosing level, or nil for the statement itself.
 func (c *changes) changer(m *modification, outer *frame, out *returned) (*changer, error) {
+	if m.catalog == nil && m.keyTable == "" && !m.newTable {
+		if err := c.live.AllowRowChanges(m.guard.rel.t.OID); err != nil {
+			return nil, err
+		}
+	}
+
 	var t *changedTable
 	var err error
 	if m.catalog != nil {

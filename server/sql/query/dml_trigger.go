@@ -443,6 +443,12 @@ func (c *changes) suppressRedundant(t *changedTable, call *triggerCall) (value, 
 
 // Truncate calls truncate between the BEFORE and the AFTER TRUNCATE triggers of tables. The tables must be locked.
 func Truncate(s Session, tables []*engine.Table, truncate func() error) error {
+	for _, t := range tables {
+		if err := s.AllowRowChanges(t.OID); err != nil {
+			return err
+		}
+	}
+
 	if !slices.ContainsFunc(tables, func(t *engine.Table) bool { return len(t.Triggers) > 0 }) {
 		return truncate()
 	}

@@ -65,9 +65,10 @@ func (p *Plan) Allowed(s Session) error {
 	return p.mayStart(r)
 }
 
-// WaiveInsert exempts the plan from the INSERT privilege check. CREATE TABLE AS does not need that privilege on the
-// table that it creates.
-func (p *Plan) WaiveInsert() {
+// ForNewTable marks the INSERT with which CREATE TABLE AS fills its table. That needs no INSERT privilege, and does
+// not count as a change of rows for Session.AllowRowChanges.
+func (p *Plan) ForNewTable() {
+	p.change.newTable = true
 	p.changes = slices.DeleteFunc(p.changes, func(c rowAccess) bool { return c.privilege == acl.Insert })
 }
 
