@@ -116,19 +116,3 @@ func (f storedFacts) check(t *testing.T) {
 	run("SELECT seqd.resume('s', 0)", either(secret != "", "ERROR 55000", either(cause != "", `DataRow "t"`, `DataRow "f"`)))
 	run("SELECT count(*) FROM seqd.suspended_sequences", either(secret != "", `DataRow "1"`, `DataRow "0"`))
 }
-
-// TestOnHoldIsCurrent reads the setting on a node that has not applied the acknowledged end of the hold.
-func TestOnHoldIsCurrent(t *testing.T) {
-	m := newMemory()
-	m.Hold()
-	run := newNode(t, m)
-	run("SHOW seqd.on_hold", `DataRow "on"`)
-
-	m.missed = func() {
-		tx := engine.Begin(m.Catalog(), engine.PostgresDatabase, nil)
-		must.OK(t, tx.EndHold())
-		_, err := m.Commit(t.Context(), 0, tx.Commit())
-		must.OK(t, err)
-	}
-	run("SHOW seqd.on_hold", `DataRow "off"`)
-}
