@@ -113,6 +113,7 @@ func (f storedFacts) check(t *testing.T) {
 	dump("SELECT count(*) FROM pg_description WHERE description LIKE '%keys=suspended%'",
 		either(keys != "", `DataRow "1"`, `DataRow "0"`))
 
-	run("SELECT seqd.resume('s', 0)", either(secret != "", "ERROR 55000", either(cause != "", `DataRow "t"`, `DataRow "f"`)))
+	run("SELECT seqd.resume('s', 0)",
+		either(secret != "", "ERROR 55000", either(cause != "", `DataRow "t"`, `DataRow "f"`)))
 	run("SELECT count(*) FROM seqd.suspended_sequences", either(secret != "", `DataRow "1"`, `DataRow "0"`))
 }

@@ -71,7 +71,8 @@ func TestHoldStopsRowChanges(t *testing.T) {
 }
 
 func TestHoldAdmitsHarmlessStatements(t *testing.T) {
-	app, root := startHeld(t, setUp+"; "+counterSchema+"; ALTER SEQUENCE s OWNER TO app; ALTER TABLE counters OWNER TO app")
+	app, root := startHeld(t, setUp+"; "+counterSchema+
+		"; ALTER SEQUENCE s OWNER TO app; ALTER TABLE counters OWNER TO app")
 	app.expect("SET ROLE app", "")
 
 	for _, sql := range []string{
@@ -83,7 +84,8 @@ func TestHoldAdmitsHarmlessStatements(t *testing.T) {
 		"ALTER TABLE saved ALTER last TYPE bigint, ADD note text DEFAULT 'x'",
 		"ALTER TABLE saved ADD FOREIGN KEY (name) REFERENCES counters",
 		"INSERT INTO sequence_keys VALUES ('s', 'k', 7); INSERT INTO sequence_requests VALUES ('s', 'k', 'r', 8)",
-		"DO 'BEGIN PERFORM next(); EXCEPTION WHEN object_not_in_prerequisite_state THEN COMMENT ON TABLE saved IS ''x''; END'",
+		"DO 'BEGIN PERFORM next(); EXCEPTION WHEN object_not_in_prerequisite_state " +
+			"THEN COMMENT ON TABLE saved IS ''x''; END'",
 		"SELECT seqd.resume('s')",
 	} {
 		app.expect(sql, "")

@@ -302,7 +302,8 @@ func TestResumingWithoutEvidenceFails(t *testing.T) {
 			}
 
 			c.expect(x.call, x.want)
-			c.expect("SELECT count(*) FROM seqd.suspended_sequences WHERE sequencename IN ('s', 'plain', 'mixed')", "[[3]]")
+			c.expect("SELECT count(*) FROM seqd.suspended_sequences WHERE sequencename IN ('s', 'plain', 'mixed')",
+				"[[3]]")
 		})
 	}
 }

@@ -118,7 +118,8 @@ func TestDoubtsNeedASkip(t *testing.T) {
 	c.expect("INSERT INTO sequence_keys VALUES ('s', 'k', 7)", "")
 	c.expect("SELECT seqd.resume('s')", doubted)
 	c.expect("SELECT seqd.resume_keys('s')", doubted)
-	dump.expect("SET application_name = pg_dump; SELECT count(*) FROM pg_description WHERE description ~ '^why'", "[[0]]")
+	dump.expect("SET application_name = pg_dump; SELECT count(*) FROM pg_description WHERE description ~ '^why'",
+		"[[0]]")
 
 	c.expect("SELECT seqd.resume_keys('s', 0)", "[[t]]")
 	c.expect("SELECT seqd.doubts('s')", "[[why]]")
@@ -131,7 +132,8 @@ func TestDoubtsNeedASkip(t *testing.T) {
 	c.expect("DELETE FROM sequence_keys", "")
 	dump.expect("RESET application_name; "+dumpHeader, "")
 	dump.expect(setval, "")
-	c.expect("SELECT seqd.doubts(sequence) = '', seqd.set_doubts(sequence, 'keys') FROM seqd.suspended_sequences", "[[t t]]")
+	c.expect("SELECT seqd.doubts(sequence) = '', seqd.set_doubts(sequence, 'keys') FROM seqd.suspended_sequences",
+		"[[t t]]")
 	c.expect("SELECT seqd.resume_keys('s')", doubted)
 	c.expect("SELECT seqd.resume_keys('s', 0)", "[[t]]")
 	dump.expect(dumpHeader, "")
