@@ -1,13 +1,19 @@
 package config
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"seqd/protocol/phrase"
+)
 
 // Advance holds the arguments of seqd advance.
 type Advance struct {
 	File string `arg:"" optional:"" help:"YAML or JSON file that says where the IDs are stored, or - for standard input."`
 
-	Resume bool    `help:"Also resume the file's sequences after a restore, and end the hold if no other is left."`
-	Margin *uint64 `placeholder:"N" help:"With --resume, values to skip for IDs that were never stored (default: 1000). Keys and counters in rows skip none, and no sequence skips more than 1% of its remaining values."`
+	Resume bool    `help:"Also resume the file's sequences after a restore, unless a warning says that their IDs may repeat. End the hold if no other is left."`
+	Margin *uint64 `placeholder:"N" help:"With --resume, values to skip for IDs that were never stored (default: 1000000, but at most 1% of the values that still fit the queried columns). Keys and counters in rows skip none, and no sequence skips more than 1% of its remaining values."`
 	Check  bool    `help:"Change nothing, and exit with status 1 if a stored ID is ahead of seqd."`
 	DryRun bool    `help:"Show what a run would do, with each gapless number that it would assign, and change nothing."`
 	Draft  string  `placeholder:"DSN" help:"Print a first draft of the file, with every sequence of the seqd server at this connection string."`
@@ -24,15 +30,28 @@ type Advance struct {
 func (*Advance) Help() string {
 	return `The file names seqd, the PostgreSQL databases that store IDs, and queries for each sequence. Start with --draft, and see docs/moving.md or docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
 
-It exits with status 0 on success, 1 if --check finds seqd behind or --resume leaves a sequence suspended, and 2 if it could not finish.`
+It exits with status 0 on success, 1 if --check finds seqd behind or if a sequence cannot be resumed yet, and 2 if it could not finish.`
 }
 
-// MarginOrDefault returns the value of --margin.
-func (a *Advance) MarginOrDefault() uint64 {
-	if a.Margin == nil {
-		return 1000
+// ResumeCommand returns the command line that repeats a run with --resume. It returns "" if the file is a stream, which
+// cannot be read again.
+func (a *Advance) ResumeCommand() string {
+	if a.File == "-" || strings.HasPrefix(a.File, "/dev/") || strings.HasPrefix(a.File, "/proc/") {
+		return ""
 	}
-	return *a.Margin
+
+	command := "seqd advance " + phrase.ShellPath(a.File) + " --resume"
+	if a.Margin != nil {
+		command += fmt.Sprintf(" --margin %d", *a.Margin)
+	}
+	if a.Gaps != nil {
+		command += " --gaps " + *a.Gaps
+	}
+	if a.MaxGap != nil {
+		command += fmt.Sprintf(" --max-gap %d", *a.MaxGap)
+	}
+
+	return command
 }
 
 func (a *Advance) validate() error {

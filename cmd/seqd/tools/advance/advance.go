@@ -5,7 +5,7 @@
 //  2. Read the stored IDs, and compare them with seqd. A check and a dry run end here.
 //  3. Advance. The jobs that assign gapless numbers come last.
 //  4. Read again, to notice IDs that are still being stored and do not come from seqd. Then pass any old pool of IDs.
-//  5. Resume, if that was requested.
+//  5. Resume, if that was requested, except where there is a doubt (doubts.go).
 //
 // Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job, and
 // those that have yet to assign numbers. A run resumes nothing unless every job has passed the first four phases.
@@ -24,17 +24,18 @@ package advance
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"time"
 )
 
 // Options says what a run does besides reading.
 type Options struct {
-	Check  bool   // change nothing, and report whether seqd is behind
-	DryRun bool   // change nothing, and report what a run would do
-	Resume bool   // resume the file's sequences, and end the hold
-	Margin uint64 // number of values that an ordinary counter skips when it is resumed
+	Check  bool // change nothing, and report whether seqd is behind
+	DryRun bool // change nothing, and report what a run would do
+	Resume bool // resume the file's sequences, and end the hold
+
+	Margin *uint64 // nil for the default; see margin.go
+	// Command is the command line that repeats the run with --resume, or "" if the file cannot be read again.
+	Command string
 
 	Gaps            Gaps    // "" lets the state of each sequence decide
 	MaxGap          *uint64 // largest gap between IDs to advance over; nil for the rule in strays.go
@@ -75,7 +76,7 @@ type run struct {
 	spool   spool
 	jobs    []job
 
-	onHold     bool  // whether a sequence in the file's databases was held at the start
+	onHold     bool  // whether the cluster was on hold at the start
 	readFailed bool  // whether a job has failed for another reason than a refusal
 	silent     error // set once seqd has not answered
 	keyGrowth  int64 // key memory that the jobs so far will use, in bytes
@@ -116,7 +117,7 @@ func newRun(f *File, o Options) *run {
 	return &run{
 		Options: o,
 		file:    f,
-		report:  &Report{DryRun: o.DryRun, check: o.Check, resume: o.Resume},
+		report:  &Report{DryRun: o.DryRun, check: o.Check, resume: o.Resume, command: o.Command},
 		sources: map[string]*source{},
 		targets: map[string]*target{},
 	}
@@ -143,25 +144,33 @@ func (r *run) execute(ctx context.Context) {
 	}
 
 	r.report.read = true
-	r.report.warnIfOutdated(r.Options)
+	r.doubtSources()
+	r.doubtIfOutdated()
+	r.doubtPassedGaps()
 	r.phase(ctx, r.jobs, "", r.checkMayAssign)
 	if !r.DryRun {
 		r.change(ctx)
 	}
 
-	resumes := r.Resume && ctx.Err() == nil && !r.report.hasFailedJob()
-
+	hasSucceeded := ctx.Err() == nil && !r.report.hasFailedJob()
 	for _, j := range r.jobs {
 		if ordinary, ok := j.(*ordinaryJob); ok && !ordinary.failed() {
-			ordinary.checkOutcome(ctx, resumes)
+			ordinary.checkOutcome(ctx, r.Resume && hasSucceeded && !ordinary.isDoubted())
 		}
 	}
 
-	if resumes {
+	if !hasSucceeded {
+		return
+	}
+
+	if r.Resume {
 		if err := r.resume(ctx); err != nil {
 			r.report.Error = explain(err)
 		}
 		r.collectWarnings()
+	}
+	if r.report.Error == "" && ctx.Err() == nil {
+		r.listDoubted()
 	}
 }
 
@@ -179,6 +188,7 @@ func (r *run) change(ctx context.Context) {
 	}
 
 	r.steps += len(assigning)
+	r.phase(ctx, r.jobs, "", addNotes)
 	r.phase(ctx, others, "advancing ", r.advance)
 	r.phase(ctx, assigning, "confirming ", func(j job, ctx context.Context) error {
 		return j.(*keysJob).confirmGaps(ctx)
@@ -197,6 +207,13 @@ func (r *run) change(ctx context.Context) {
 	})
 
 	r.phase(ctx, r.jobs, "", job.passPool)
+
+	r.doubtSources()
+	if r.report.hasFailedJob() {
+		r.phase(ctx, r.jobs, "", addNotes)
+	} else {
+		r.phase(ctx, r.jobs, "", replaceNotes)
+	}
 }
 
 // advance makes the changes of a job.
@@ -283,19 +300,10 @@ func (r *run) progress(detail string) {
 
 func (r *run) collectWarnings() {
 	for _, t := range r.targets {
-		if t.conn == nil {
-			continue
+		if t.conn != nil {
+			r.report.Warnings = append(r.report.Warnings, t.conn.Warnings()...)
 		}
-
-		warnings := slices.DeleteFunc(t.conn.Warnings(), asksForThisCommand)
-		r.report.Warnings = append(r.report.Warnings, warnings...)
 	}
-}
-
-// asksForThisCommand recognizes the warnings of seqd.resume about a sequence that nothing has changed since a restore.
-// This command has compared the sequence with the stored IDs, and found no need for a change.
-func asksForThisCommand(warning string) bool {
-	return strings.Contains(warning, " since the restore") && strings.Contains(warning, "run seqd advance")
 }
 
 func (r *run) close() {

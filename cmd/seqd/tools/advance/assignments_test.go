@@ -21,12 +21,12 @@ const (
 	maybeAssigned = "numbers may have been assigned before the failure"
 )
 
-// lastLine returns the last line that a report prints.
+// lastLine returns the last line that a report prints before the operator's next steps.
 func lastLine(t *testing.T, r *Report) string {
 	var out strings.Builder
 	must.OK(t, r.Print(&out))
 
-	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	lines := strings.Split(strings.TrimSpace(strings.TrimSuffix(out.String(), r.nextSteps())), "\n")
 	return lines[len(lines)-1]
 }
 
@@ -94,7 +94,7 @@ func TestFailureAfterAssignments(t *testing.T) {
 		"in the load":    {step: secondBatch, inSeqd: "INSERT INTO sequence_requests VALUES ('s', 'k', '10500', 99999)", verb: "may have been"},
 		"interrupted":    {step: secondBatch, verb: "may have been"},
 		"in a later one": {step: "advancing u", inSeqd: "INSERT INTO sequence_requests VALUES ('u', 'k', 'c', 9)", verb: "is"},
-		"verifying":      {step: "verifying o", inShop: "INSERT INTO t VALUES (50)", verb: "is"},
+		"verifying":      {step: "verifying o", inShop: "INSERT INTO t VALUES (5000000)", verb: "is"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newFixture(t, twoSeries+"; CREATE SEQUENCE o")
@@ -173,7 +173,7 @@ func TestNumberWithoutADocument(t *testing.T) {
 			l := newFixture(t, twoSeries+", ('s', 'k', 'b', 2), ('s', 'k', 'c', 3); CREATE SEQUENCE idle")
 			l.seqd.Hold()
 
-			// The warning about the estimate of idle would otherwise be the last line.
+			// The warning about the estimate of idle would otherwise be the last one.
 			entries := documents("s", "VALUES "+c.documents) + plain("idle", "SELECT NULL::int")
 			want := "s: no document has the number " + c.number
 			for _, o := range []Options{{DryRun: true}, {}} {
@@ -241,12 +241,12 @@ func TestOmittedTable(t *testing.T) {
 	l.seqd.Hold()
 
 	const invoices = "VALUES ('a', 1), ('c', 3), ('e', 5), ('w', NULL)"
-	report := l.run(Options{Resume: true}, documents("s", invoices)+documents("u", fillable), "The hold has ended")
+	report := l.run(Options{Resume: true}, documents("s", invoices)+documents("u", fillable), "may repeat: s, u.")
 	if last := lastLine(t, report); !strings.Contains(last, "Before the applications start") {
 		t.Errorf("the last line is %q", last)
 	}
 
-	corrected := documents("s", invoices+", ('note', 2), ('lost note', 4)")
+	corrected := documents("s", invoices+", ('note', 2), ('lost note', 4)") + documents("u", fillable)
 	report = l.run(Options{Resume: true}, corrected, "If an earlier run omitted a table")
 	failure := report.Results[0].Error
 	l.sql(l.ids, failure[strings.Index(failure, "DELETE FROM"):])

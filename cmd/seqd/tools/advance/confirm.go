@@ -31,11 +31,14 @@ func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err erro
 
 	mayFollowARun := j.sequence.suspension.isFromRestore() && !j.onlyRestored
 	if j.run.Gaps == KeepGaps && mayFollowARun {
-		j.evidence.warn("seqd holds the numbers of some gaps for waiting documents, and --gaps keep does not take them back. " +
+		j.evidence.doubt("seqd holds the numbers of some gaps for waiting documents, and --gaps keep does not take them back. " +
 			`If an earlier run has assigned them, see "Wrong assignments" in docs/advance.md before the applications start`)
 	}
 
-	j.evidence.warnAboutHiddenNumbers(ctx)
+	if !j.onlyRestored {
+		j.evidence.warnAboutHiddenNumbers(ctx)
+	}
+
 	return nil
 }
 

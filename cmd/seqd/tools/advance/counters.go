@@ -29,7 +29,11 @@ type comparison struct {
 	listAll   bool       // whether Findings.Assignments is complete, however long it becomes
 	generated *generator // the old generator of a migration, or nil
 
-	doubts          []string       // warnings for the report
+	mayHaveFilledFirst bool            // whether an earlier run has set filledFirst
+	unreturned         map[string]bool // some keys in seqd; the comparison deletes those of the records
+
+	filledFirst     bool           // whether numbers before the oldest document of a key are assigned
+	doubts          []string       // see doubts.go
 	passedGaps      passedGaps     // for a warning
 	oldest          keyNumbers     // the numbers that keysJob.checkOldest has yet to check
 	firstRivals     []record       // the first two rivals that hold different numbers
@@ -110,6 +114,7 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 	c.exists = exists
 	if exists {
 		c.matched++
+		delete(c.unreturned, r.Key)
 		c.initial = after(value)
 	} else {
 		c.initial = sequence.Skip(c.params, sequence.State{LastValue: c.params.Start}, c.offset)
@@ -280,7 +285,7 @@ func (c *comparison) noteChange(r record, stored int64) {
 // maxDoubts limits the warnings of one job.
 const maxDoubts = 5
 
-// doubt records something that is suspicious, but can be harmless.
+// doubt records a reason why numbers may repeat.
 func (c *comparison) doubt(text string) {
 	if len(c.doubts) < maxDoubts {
 		c.doubts = append(c.doubts, text)

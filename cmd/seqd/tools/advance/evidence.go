@@ -17,7 +17,7 @@ import (
 
 // The queries show only the IDs that are committed, in the rows that remain, in the tables that the file lists. This is
 // what PostgreSQL and seqd can show about other IDs, and what a run does about it. It fails only where it would
-// otherwise return a duplicate, or take a step that may cause one.
+// otherwise return a duplicate, or take a step that may cause one. Each warning here is a doubt (see doubts.go).
 //
 //	A column has or had a sequence.                        Continue after it.    generators.go
 //	Inserts still use that sequence.                       Warn.                 generators.go
@@ -37,14 +37,15 @@ import (
 //	Rows were deleted, and no sequence shows their IDs.    Warn.                 warnAboutUnknownGenerator
 //	A query hides its column.                              Warn.                 warnAboutUnknownGenerator
 //	seqd has used a sequence or keys that no query finds.  Warn.                 ordinary.go, keys.go
-//	No ID is read during a hold.                           Warn.                 estimates.go
+//	A table in seqd has rows that no query finds.          Warn.                 rows.go
+//	No ID is read after a restore.                         Warn.                 estimates.go
 //	The stored IDs are older than the restored data.       Warn.                 outdated.go
-//	The option retain contradicts the entry.               Warn.                 warnAboutDefinition
+//	An entry has no keys, but the option retain.           Warn.                 warnAboutDefinition
 
 // evidence holds the origins of the IDs of one job.
 type evidence struct {
 	run     *run
-	label   string
+	result  *Result
 	queries []query
 	width   int // number of columns of each query
 	columns []*column
@@ -79,9 +80,12 @@ func (c *column) String() string {
 	return pgsql.Printable(name) + " in database " + pgsql.Printable(c.query.database)
 }
 
-func (e *evidence) warn(format string, args ...any) { e.run.report.warnAbout(e.label, format, args...) }
+func (e *evidence) warn(format string, args ...any) {
+	e.run.report.warnAbout(e.result.label, format, args...)
+}
 
-// look calls f with a source. The evidence is optional, so an error causes only a warning.
+// look calls f with a source. The evidence is optional, so an error causes only a doubt. A missing privilege causes only
+// a warning, because the role may be limited to the queried columns on purpose.
 func (e *evidence) look(ctx context.Context, database string, f func(*source) error) {
 	_, err := e.run.source(ctx, database)
 	s := e.run.sources[database]
@@ -89,9 +93,20 @@ func (e *evidence) look(ctx context.Context, database string, f func(*source) er
 		return
 	}
 
-	if err := s.withLayout(ctx, f); err != nil && ctx.Err() == nil {
-		e.warn("cannot look for IDs that the queries miss in database %s: %s", pgsql.Printable(database), explain(err))
+	err = s.withLayout(ctx, f)
+	if err == nil || ctx.Err() != nil {
+		return
 	}
+
+	e.warnOfFailedLook(database, explain(err))
+	if !pgclient.HasCode(err, "42501") { // insufficient_privilege
+		e.run.markDoubted(e.result)
+		s.doubted = s.doubted || s.unexamined
+	}
+}
+
+func (e *evidence) warnOfFailedLook(database, reason string) {
+	e.warn("cannot look for IDs that the queries miss in database %s: %s", pgsql.Printable(database), reason)
 }
 
 // withLayout calls f once the layout has been read. If it cannot be read, the source is marked as unexamined.
@@ -124,7 +139,7 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 	e.widest = max(e.widest, kind)
 
 	if limitClause.MatchString(q.sql.String()) && !orderClause.MatchString(q.sql.String()) {
-		e.warn("the query on line %d has LIMIT but no ORDER BY, so it may omit the latest IDs", q.line)
+		e.doubt("the query on line %d has LIMIT but no ORDER BY, so it may omit the latest IDs", q.line)
 	}
 
 	known := len(e.columns)
@@ -219,11 +234,11 @@ func (e *evidence) warnAboutColumn(c *column, isView, isReplica bool) {
 
 	switch {
 	case c.isText && isAggregated:
-		e.warn("%s has text, and %s", c, textAdvice)
+		e.doubt("%s has text, and %s", c, textAdvice)
 	case isView:
-		e.warn("%s is in a materialized view, which may lack the latest IDs. Read its tables instead", c)
+		e.doubt("%s is in a materialized view, which may lack the latest IDs. Read its tables instead", c)
 	case isReplica && !e.run.Check:
-		e.warn("%s is filled by a subscription, and may lack the latest IDs. Read the publisher too", c)
+		e.doubt("%s is filled by a subscription, and may lack the latest IDs. Read the publisher too", c)
 	}
 }
 
@@ -231,14 +246,14 @@ func (e *evidence) warnAboutColumn(c *column, isView, isReplica bool) {
 // migration that has found no generator.
 func (e *evidence) warnAboutUnknownGenerator() {
 	if q := e.opaque; q != nil {
-		e.warn("PostgreSQL does not show which column the query on line %d reads, so seqd cannot continue after its sequence. "+
+		e.doubt("PostgreSQL does not show which column the query on line %d reads, so seqd cannot continue after its sequence. "+
 			"If it has one, add a query that selects the column directly, and run the command again", q.line)
 	}
 
 	// A table without deletions may be that of a counter, which makes the others irrelevant.
 	hasNoDeletions := func(c *column) bool { return c.deleted == 0 }
 	if len(e.columns) > 0 && !e.untraced && !slices.ContainsFunc(e.columns, hasNoDeletions) {
-		e.warn("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
+		e.doubt("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
 			"Make the column own its old sequence with OWNED BY, or add a query for the last ID of the old generator, and run the command again",
 			e.columns[0])
 	}
@@ -267,7 +282,7 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 
 				id, err := other.findBetween(ctx, s.conn, p, from, end(p))
 				if err == nil && id != nil { // After an error, the table probably has no such column.
-					e.warn("%s has the ID %d, but no query reads it. If its IDs belong to this sequence, add it, and run the command again",
+					e.doubt("%s has the ID %d, but no query reads it. If its IDs belong to this sequence, add it, and run the command again",
 						other, *id)
 					deadline = time.Time{} // One warning is enough, so skip the remaining tables.
 				}
@@ -309,24 +324,21 @@ func (c *column) findBetween(
 const minRetainDays = 30
 
 // warnAboutDefinition warns if a sequence does not suit its entry, or the role could not advance it.
-func (r *run) warnAboutDefinition(e sequenceEntry, d *definition) {
-	label := r.file.label(e.objectName)
+func (e *evidence) warnAboutDefinition(entry sequenceEntry) {
+	d := e.result.sequence
 	days, _ := strconv.Atoi(strings.TrimSuffix(d.retain, "d")) // It is 0 for the smaller units.
 
 	switch {
-	case e.keys == gaplessKeys && d.retain != "forever" && days < minRetainDays:
-		r.report.warnAbout(label,
-			"seqd forgets the sequence's request IDs, so a late retry leaves a gap. Run: ALTER SEQUENCE %s SET (retain = 'forever');",
+	case entry.keys == gaplessKeys && d.retain != "forever" && days < minRetainDays:
+		e.warn("seqd forgets the sequence's request IDs, so a late retry leaves a gap. Run: ALTER SEQUENCE %s SET (retain = 'forever');",
 			pgsql.Name(d.schema, d.name))
-	case e.keys == noKeys && d.retain != "":
-		r.report.warnAbout(label,
-			`the file says "keys: none", but the sequence has the option retain, which applies only to keys. `+
-				`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`,
+	case entry.keys == noKeys && d.retain != "":
+		e.doubt(`the file says "keys: none", but the sequence has the option retain, which applies only to keys. `+
+			`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`,
 			pgsql.Name(d.schema, d.name))
 	}
 
-	if r.DryRun && !d.updatable {
-		r.report.warnAbout(label,
-			"this role cannot change the sequence. For the real run, connect to seqd as its owner")
+	if e.run.DryRun && !d.updatable {
+		e.warn("this role cannot change the sequence. For the real run, connect to seqd as its owner")
 	}
 }

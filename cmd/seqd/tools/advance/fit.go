@@ -44,8 +44,13 @@ func (e *evidence) addCapacities(q query, columns []*column, result pginspect.Ty
 	}
 }
 
-// warnIfTooLarge warns if the value after a position is beyond the sequence's range, or that of a column. It ignores a
-// column that the stored IDs have outgrown already, such as that of an archive.
+// currentCapacities omits the columns that the stored IDs have outgrown already, such as that of an archive.
+func (j *ordinaryJob) currentCapacities() []capacity {
+	isOutgrown := func(c capacity) bool { return j.StoredID != nil && !c.fits(*j.StoredID) }
+	return slices.DeleteFunc(slices.Clone(j.evidence.capacities), isOutgrown)
+}
+
+// warnIfTooLarge warns if the value after a position is beyond the sequence's range, or that of a column.
 func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 	d := j.sequence
 
@@ -64,9 +69,8 @@ func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 	next := d.nextValue(ctx, at)
 
 	var columns []string
-	for _, c := range j.evidence.capacities {
-		isOutgrown := j.StoredID != nil && !c.fits(*j.StoredID)
-		if !c.fits(next) && !isOutgrown && !slices.Contains(columns, c.column) {
+	for _, c := range j.currentCapacities() {
+		if !c.fits(next) && !slices.Contains(columns, c.column) {
 			columns = append(columns, c.column)
 		}
 	}

@@ -103,6 +103,10 @@ func (c *comparison) noteEarlierGaps(r, previous record) error {
 		if c.params.Increment < 0 {
 			slices.Reverse(s.unstored)
 		}
+
+		if c.mayHaveFilledFirst && s.allocated[c.params.Start] != "" && r.Number != c.params.Start {
+			c.doubtFirstNumbers(r.Number)
+		}
 	}
 
 	for len(s.unstored) > 0 && isAhead(c.params, after(s.unstored[0]), r.Number) {
@@ -222,9 +226,7 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	}
 
 	if oldest {
-		doubt := c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
-			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment)
-		c.doubt(doubt.Error())
+		c.doubtFirstNumbers(stored)
 	}
 
 	for range gaps {
@@ -249,6 +251,15 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	}
 
 	return nil
+}
+
+// doubtFirstNumbers records that the numbers before the key's oldest document, whose number is given, go to waiting
+// documents.
+func (c *comparison) doubtFirstNumbers(oldest int64) {
+	doubt := c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
+		"from sequence_keys, insert it with the number %d, and run the command again", oldest, oldest-c.params.Increment)
+	c.doubt(doubt.Error())
+	c.filledFirst = true
 }
 
 // checkFillable returns a refusal unless the gaps before a stored number may be filled, and enough documents are

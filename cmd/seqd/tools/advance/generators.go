@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
@@ -51,9 +52,13 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 				seen[found.Sequence] = true
 
 				reach, used, err := found.ReadReach(ctx, s.conn)
+				if pgclient.HasCode(err, "42501") { // insufficient_privilege
+					e.warnOfFailedLook(c.query.database,
+						explain(err)+". Grant the role SELECT on the sequence "+pgsql.Printable(found.Sequence.String()))
+					continue
+				}
 				if err != nil {
-					return fmt.Errorf("%s. Grant the role SELECT on the sequence %s",
-						explain(err), pgsql.Printable(found.Sequence.String()))
+					return err
 				}
 
 				if _, known := e.positions[found.Sequence]; !known {
@@ -108,8 +113,8 @@ func (e *evidence) furthestGenerator(
 ) *generator {
 	var furthest *generator
 	for _, g := range all {
-		if doubt := e.doubtAbout(ctx, p, reached, g); doubt != "" {
-			e.warn("seqd does not continue after %s, which is at %d, because %s", g, g.last, doubt)
+		if reason := e.reasonNotToPass(ctx, p, reached, g); reason != "" {
+			e.doubt("seqd does not continue after %s, which is at %d, because %s", g, g.last, reason)
 			continue
 		}
 
@@ -179,8 +184,8 @@ func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, g *generat
 	return from
 }
 
-// doubtAbout returns a reason not to move a counter from a position to a generator, or "".
-func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) string {
+// reasonNotToPass returns a reason not to move a counter from a position to a generator, or "".
+func (e *evidence) reasonNotToPass(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) string {
 	if !isAhead(p, reached, g.last) {
 		return ""
 	}
@@ -245,7 +250,7 @@ func (e *evidence) warnIfInUse(all []*generator) {
 			condition = ", and if that table shares this numbering"
 		}
 
-		e.warn("inserts can still take IDs from %s, and seqd would return them again. After a successful run%s, run there: ALTER TABLE %s ALTER %s %s;",
+		e.doubt("inserts can still take IDs from %s, and seqd would return them again. Once a run has advanced this entry%s, run there: ALTER TABLE %s ALTER %s %s;",
 			g, condition, c.Table.SQL(), pgsql.Identifier(c.Name), action)
 	}
 }

@@ -75,6 +75,24 @@ JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.Requ
 	return requests, err
 }
 
+// maxSampledKeys limits the keys among which a warning finds its examples.
+const maxSampledKeys = 10000
+
+// sampleKeys returns some of the sequence's keys in seqd.
+func (j *keysJob) sampleKeys(ctx context.Context) (map[string]bool, error) {
+	d := j.sequence
+	sql := pgsql.Format("SELECT key FROM %s WHERE sequence = %s LIMIT %d",
+		d.keyTable(pginspect.KeysTable), d.regclass(), maxSampledKeys)
+
+	var key string
+	keys := map[string]bool{}
+	err := d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
+		return tx.Each(ctx, sql, []any{&key}, func() { keys[key] = true })
+	})
+
+	return keys, err
+}
+
 // readKeys calls f in a transaction that can read the tables of the extension seqd_keys.
 func (t *target) readKeys(ctx context.Context, f func(context.Context, pgclient.Tx) error) error {
 	return t.ask(ctx, func(ctx context.Context) error {

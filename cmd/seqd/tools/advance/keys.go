@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 
@@ -54,8 +57,12 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 		want = shape{columns: []string{"key", "request ID", "number"}, useless: []string{"max", "min"}}
 	}
 
-	j.evidence, err = j.run.describe(ctx, j.label, j.entry.withKey, want)
-	return err
+	if j.evidence, err = j.run.describe(ctx, j.Result, j.entry.withKey, want); err != nil {
+		return err
+	}
+
+	j.evidence.warnAboutDefinition(j.entry)
+	return nil
 }
 
 func (j *keysJob) queries() keyedQueries {
@@ -79,7 +86,7 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 func (j *keysJob) isRestored() bool {
 	d := j.sequence
 	movedByRestore := d.suspension.isFromRestore() && j.before.IsCalled
-	return d.isSuspended() && (d.keys > 0 || movedByRestore)
+	return d.isSuspended() && (d.keys > 0 || movedByRestore) && !d.earlier[wasKeyless]
 }
 
 func (j *keysJob) read(ctx context.Context) error {
@@ -107,6 +114,14 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 	c.suspended = d.isSuspended()
 	c.listAll = j.run.DryRun
 	c.gapless = j.entry.keys == gaplessKeys
+	c.mayHaveFilledFirst = d.earlier[filledFirst]
+	d.notes[wasKeyless] = !j.isRestored() && (d.keys == 0 || d.earlier[wasKeyless])
+
+	if d.isSuspended() && d.keys > 0 {
+		if c.unreturned, err = j.sampleKeys(ctx); err != nil {
+			return err
+		}
+	}
 
 	hasForgotten := j.isRestored() || (c.gapless && j.run.Gaps == FillGaps)
 	if c.gapless {
@@ -143,7 +158,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 		return err
 	}
 
-	if !hasForgotten && d.keys == 0 && c.generated == nil {
+	if !hasForgotten && d.notes[wasKeyless] && c.generated == nil {
 		e.warnAboutUnknownGenerator()
 	}
 
@@ -219,8 +234,9 @@ func (j *keysJob) checkRequests(ctx context.Context, c *comparison, isLast bool)
 func (j *keysJob) reportDoubts(c *comparison) {
 	d := j.sequence
 	j.passedGaps = c.passedGaps
+	d.notes[filledFirst] = c.filledFirst
 	for _, doubt := range c.doubts {
-		j.evidence.warn("%s", doubt)
+		j.evidence.doubt("%s", doubt)
 	}
 
 	if c.exhausted > 0 {
@@ -228,27 +244,45 @@ func (j *keysJob) reportDoubts(c *comparison) {
 			phrase.GroupedCount(c.exhausted, "key"))
 	}
 
-	hasQueries := j.entry.withKey != nil
-	if (c.Count == 0 && j.run.onHold) || (!hasQueries && d.suspension.isFromRestore()) {
-		j.skip = j.skipStatement()
-	}
+	hadKeys := d.keys > 0 || d.suspension.cause == "keys_not_loaded"
+	j.needsSkip = c.Count == 0 && hadKeys && j.entry.keys == counterKeys
 
 	switch {
-	case !hasQueries && d.isSuspended() && j.skip == "":
-		j.evidence.warn("there are no queries, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
+	case c.Count == 0 && d.suspension.isFromRestore():
+		j.run.markEstimated(j.Result)
 
-	case !hasQueries || c.matched >= d.keys:
+	case c.Count == 0 && d.isSuspended():
+		j.evidence.doubt("no key was read, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
+
+	case j.entry.withKey == nil || c.matched >= d.keys:
 		// Either no keys are expected, or the queries have returned them all.
+
+	case j.run.onHold && !d.isSuspended():
+		// The operator has resumed the sequence.
 
 	case c.Count == 0:
 		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases",
 			phrase.GroupedCount(d.keys, "key"))
 
 	case c.matched == 0 || d.isSuspended():
-		j.evidence.warn("the queries do not return %s of the %s in sequence_keys, which may therefore repeat numbers. "+
+		j.evidence.doubt("the queries do not return %s of the %s in sequence_keys%s, which may therefore repeat numbers. "+
 			"Check that they return each key exactly as the application passes it",
-			humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"))
+			humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"), examples(c.unreturned))
 	}
+}
+
+// examples returns a clause that shows the last few of some keys, which are the latest if they are dates.
+func examples(keys map[string]bool) string {
+	if len(keys) == 0 {
+		return ""
+	}
+
+	var quoted []string
+	for _, key := range slices.Sorted(maps.Keys(keys))[max(len(keys)-phrase.Listed, 0):] {
+		quoted = append(quoted, quoteKey(key))
+	}
+
+	return " (such as " + strings.Join(quoted, ", ") + ")"
 }
 
 // checkLoad returns a refusal if the changes would pass strays, or do not fit in seqd.

@@ -38,8 +38,12 @@ func (j *ordinaryJob) validate(ctx context.Context) (err error) {
 	}
 
 	want := shape{columns: []string{"ID"}, useless: uselessAggregates(j.sequence)}
-	j.evidence, err = j.run.describe(ctx, j.label, j.entry.ordinary, want)
-	return err
+	if j.evidence, err = j.run.describe(ctx, j.Result, j.entry.ordinary, want); err != nil {
+		return err
+	}
+
+	j.evidence.warnAboutDefinition(j.entry)
+	return nil
 }
 
 func (j *ordinaryJob) read(ctx context.Context) error {
@@ -185,7 +189,7 @@ func (j *ordinaryJob) checkShuffled(m *move, generators []*generator) error {
 	d := j.sequence
 	for _, g := range generators {
 		if g.last >= d.Min {
-			j.evidence.warn("%s is at %d, so seqd may return the IDs of deleted rows. Give the sequence in seqd a range above that value",
+			j.evidence.doubt("%s is at %d, so seqd may return the IDs of deleted rows. Give the sequence in seqd a range above that value",
 				g, g.last)
 		}
 	}
@@ -213,8 +217,10 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	switch {
 	case j.StoredID != nil:
 		// The queries have returned an ID.
+	case j.wasHeld():
+		j.run.markEstimated(j.Result)
 	case j.run.onHold:
-		j.skip = j.skipStatement()
+		// The operator has resumed the sequence.
 	case j.entry.ordinary == nil, hasGenerator, !hasCounted:
 		// No IDs are expected, or a generator shows the position.
 	case j.run.Check && d.isIdle(ctx):
@@ -228,7 +234,8 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 		return
 	}
 
-	if !j.before.IsCalled && !hasGenerator && d.values == "" {
+	d.notes[wasUncalled] = !j.before.IsCalled || d.earlier[wasUncalled]
+	if d.notes[wasUncalled] && !hasGenerator && d.values == "" {
 		e.warnAboutUnknownGenerator()
 	}
 
@@ -279,7 +286,7 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 		if g.Direct {
 			return j.run.stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
 		}
-		e.warn("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again",
+		e.doubt("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again",
 			g, g.last)
 	}
 
@@ -289,12 +296,16 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 	}
 
 	afterMargin := sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd))
-	if isAhead(d.Params, afterMargin, late.position) {
+	if !j.run.Resume || isAhead(d.Params, afterMargin, late.position) {
 		return j.run.stillWritten(fmt.Sprintf("the ID %d is new", late.id))
 	}
 
-	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster",
+	e.doubt("the ID %d was stored during this run. Stop all applications that still have IDs of the old cluster, and that cluster",
 		late.id)
+	for _, name := range j.databases { // Such an application can hold IDs of any sequence.
+		j.run.sources[name].doubted = true
+	}
+
 	return nil
 }
 

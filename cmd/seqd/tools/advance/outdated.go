@@ -2,7 +2,6 @@ package advance
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"seqd/engine/sequence"
@@ -47,15 +46,19 @@ func (c *comparison) noteStored(r record) {
 }
 
 // noteAge sets the age from a finished comparison.
-func (j *keysJob) noteAge(ctx context.Context, c *comparison) error {
+func (j *keysJob) noteAge(ctx context.Context, c *comparison) (err error) {
 	d := j.sequence
 	j.age = age{mayBeNewer: c.Count > 0}
-	if c.Count == 0 || c.Ahead > 0 || !d.suspension.isFromRestore() {
+	if c.Count == 0 || c.Ahead > 0 {
 		return nil
 	}
 
-	// An earlier run that has loaded newer numbers has also ended the staleness.
-	stale, err := d.hasStaleKeys(ctx)
+	// An earlier run that has loaded newer numbers has also ended the staleness. So has the operator's resuming of the
+	// sequence, which must not end the doubt about the others.
+	stale := j.run.wasOutdated()
+	if !stale && d.suspension.isFromRestore() {
+		stale, err = d.hasStaleKeys(ctx)
+	}
 	if stale {
 		j.age = age{older: c.older, muchOlder: c.muchOlder}
 	}
@@ -83,18 +86,27 @@ func (j *ordinaryJob) noteAge() {
 	j.age = age{mayBeNewer: !isPast, unknown: isPast}
 }
 
-// warnIfOutdated is called once all jobs have read their IDs. A run with a corrected file adds no margin to the
-// sequences that this one resumes, so the advice must make up for that.
-func (r *Report) warnIfOutdated(o Options) {
+// wasOutdated reports whether the previous run has doubted any sequence of the file for this reason.
+func (r *run) wasOutdated() bool {
+	return slices.ContainsFunc(r.report.Results, func(result *Result) bool {
+		return result.sequence != nil && result.sequence.earlier[wasOutdated]
+	})
+}
+
+// doubtIfOutdated is called once all jobs have read their IDs. The doubt applies to every job that reads one of the
+// databases with the older numbers.
+func (r *run) doubtIfOutdated() {
+	results := r.report.Results
 	mayBeNewer := func(result *Result) bool { return result.age.mayBeNewer || result.failed() }
-	if slices.ContainsFunc(r.Results, mayBeNewer) {
+	if slices.ContainsFunc(results, mayBeNewer) {
 		return
 	}
 
 	var labels []string
 	var older, muchOlder, keys int64
 	var unknown bool
-	for _, result := range r.Results {
+	databases := map[string]bool{}
+	for _, result := range results {
 		if result.age.unknown {
 			unknown = true
 			continue
@@ -105,6 +117,9 @@ func (r *Report) warnIfOutdated(o Options) {
 		if result.age.older > 0 {
 			labels = append(labels, result.label)
 			older += result.age.older
+			for _, name := range result.databases {
+				databases[name] = true
+			}
 		}
 	}
 
@@ -113,15 +128,18 @@ func (r *Report) warnIfOutdated(o Options) {
 		return
 	}
 
-	advice := "correct it, and run the command again"
-	if o.Resume && !o.DryRun && o.Margin > 0 {
-		advice += fmt.Sprintf(". That run adds no margin to resumed sequences, so then skip %s of each one "+
-			"that is called without a key; see docs/advance.md#estimated-positions", phrase.Count(o.Margin, "value"))
-	}
-
-	r.warnAbout(phrase.List(labels, ", "),
+	r.report.warnAbout(phrase.List(labels, ", "),
 		"no stored ID is known to be newer than the restored data, which is past the stored numbers of %s. "+
-			"Before the applications start, check that the file names their current databases. "+
-			"If it names an outdated copy, IDs will repeat, so %s",
-		phrase.GroupedCount(older, "key"), advice)
+			"Check that the file names the applications' current databases. "+
+			"If it names an outdated copy, IDs will repeat, so correct it, and run the command again",
+		phrase.GroupedCount(older, "key"))
+
+	for _, result := range results {
+		if slices.ContainsFunc(result.databases, func(name string) bool { return databases[name] }) {
+			r.markDoubted(result)
+			if result.sequence != nil {
+				result.sequence.notes[wasOutdated] = true
+			}
+		}
+	}
 }

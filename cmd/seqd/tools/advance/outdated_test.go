@@ -98,13 +98,17 @@ func TestOutdatedCopyNeedsARestoreAndAllIDs(t *testing.T) {
 	l.wantOutdated(l.run(Options{}, older+newer), false)
 }
 
-// TestOutdatedCopyAndMargin checks that the advice replaces the margin only if a corrected run would omit it.
-func TestOutdatedCopyAndMargin(t *testing.T) {
-	l := newFixture(t, restoredCounters)
+// The copy is as outdated for p, although only the keys of a show it. Resuming a is no evidence about p.
+func TestOutdatedCopyAffectsAllOfItsSequences(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE a; CREATE SEQUENCE p; SELECT setval('p', 5000); "+
+		"INSERT INTO sequence_keys VALUES ('a', 'x', 10)")
 	l.seqd.Hold()
 
-	outdated := keyed("a", "('x', 5), ('y', 8)") + plain("p", "SELECT 5")
-	l.run(Options{Resume: true, DryRun: true, Margin: 70}, outdated, "run the command again\n")
-	l.run(Options{Margin: 70}, outdated, "run the command again\n")
-	l.run(Options{Resume: true, Margin: 70}, outdated, "skip 70 values")
+	outdated := keyed("a", "('x', 5)") + plain("p", "SELECT 5")
+	l.wantDoubt(resuming(), outdated, "may repeat: a, p.")
+	l.want("SELECT seqd.resume('a', skip => 0)", "[[t]]")
+	l.wantDoubt(resuming(), outdated, "may repeat: p.")
+
+	l.wantEnd(keyed("a", "('x', 12)") + plain("p", "SELECT 9000"))
+	l.want("SELECT nextval('p')", "[[1009001]]")
 }

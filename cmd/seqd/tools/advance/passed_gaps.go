@@ -52,6 +52,21 @@ func (g *passedGaps) String() string {
 	return text
 }
 
+// doubtPassedGaps doubts each job that has a passed gap. The omitted table can also have the numbers that a run has
+// assigned in any other job. Report.warnAboutAssignments adds the warning.
+func (r *run) doubtPassedGaps() {
+	hasGap := func(result *Result) bool { return result.passedGaps.count > 0 }
+	if !slices.ContainsFunc(r.report.Results, hasGap) {
+		return
+	}
+
+	for _, j := range r.jobs {
+		if keys, ok := j.(*keysJob); ok && (hasGap(keys.Result) || (!keys.filled.isEmpty() && !keys.onlyRestored)) {
+			r.markDoubted(keys.Result)
+		}
+	}
+}
+
 func describeNumber(r record) string {
 	return fmt.Sprintf("the number %d of key %s", r.Number, quoteKey(r.Key))
 }

@@ -14,21 +14,26 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/phrase"
 )
 
 // Report is the outcome of a run. Its JSON form is part of the command's interface.
 type Report struct {
-	DryRun      bool      `json:"dry_run,omitempty"`
-	Results     []*Result `json:"results"`
-	Suspended   []string  `json:"suspended,omitempty"` // sequences that are still suspended after resuming
-	HoldEnded   bool      `json:"hold_ended,omitempty"`
-	HoldRemains bool      `json:"hold_remains,omitempty"`
-	Warnings    []string  `json:"warnings,omitempty"`
-	Error       string    `json:"error,omitempty"` // a failure that does not belong to one result
+	DryRun      bool        `json:"dry_run,omitempty"`
+	Results     []*Result   `json:"results"`
+	Suspended   []string    `json:"suspended,omitempty"`  // sequences that stay suspended
+	Statements  []Statement `json:"statements,omitempty"` // for those about which there is a doubt
+	HoldEnded   bool        `json:"hold_ended,omitempty"`
+	HoldRemains bool        `json:"hold_remains,omitempty"`
+	Warnings    []string    `json:"warnings,omitempty"`
+	Error       string      `json:"error,omitempty"` // a failure that does not belong to one result
 
 	check, resume bool
-	read          bool // whether the run has read all stored IDs
-	changing      bool // whether the run has started to change seqd
+	command       string   // see Options.Command
+	unlisted      []string // the elements of Suspended that are not in the file
+	wouldEndHold  bool     // in a dry run
+	read          bool     // whether the run has read all stored IDs
+	changing      bool     // whether the run has started to change seqd
 	// closing holds the elements of Warnings that are printed last, because they concern the run's assignments.
 	closing []string
 }
@@ -55,10 +60,14 @@ type Result struct {
 	Resumed bool   `json:"resumed,omitempty"`
 	Error   string `json:"error,omitempty"`
 
-	label    string      // the name as the file would spell it
-	sequence *definition // nil for counters in rows, and before validation
-	skip     pgsql.Text  // the statement that moves an estimated position further; "" if the position is known
-	age      age         // for Report.warnIfOutdated
+	label     string      // the name as the file would spell it
+	sequence  *definition // nil for counters in rows, and before validation
+	databases []string    // the application's databases that its queries read
+	age       age         // for run.doubtIfOutdated
+
+	readNoID  bool // whether the position is only an estimate
+	needsSkip bool // whether it has counters per key, none of which was read
+	holdsRows bool // whether a doubt about its counters in rows keeps the hold
 
 	passedGaps      passedGaps // for Report.warnAboutAssignments
 	mayHaveAssigned bool       // whether the job has started to load its assignments
@@ -105,6 +114,8 @@ func (r *run) newResult(name objectName, column, kind string) *Result {
 
 func (r *Result) result() *Result { return r }
 
+func (r *Result) hasKeys() bool { return r.Kind == counterKeys || r.Kind == gaplessKeys }
+
 func (r *Result) failed() bool { return r.Error != "" }
 
 func (r *Result) fail(err error) {
@@ -126,6 +137,8 @@ func (r *Result) isBehind() bool { return r.Status == Ahead || r.Status == Missi
 
 func (r *Report) hasFailedJob() bool { return slices.ContainsFunc(r.Results, (*Result).failed) }
 
+func (r *Report) hasDoubts() bool { return slices.ContainsFunc(r.Results, (*Result).isDoubted) }
+
 // warn adds a warning, unless the report has it already.
 func (r *Report) warn(format string, args ...any) {
 	if text := pgsql.Printable(fmt.Sprintf(format, args...)); !slices.Contains(r.Warnings, text) {
@@ -138,9 +151,9 @@ func (r *Report) warnAbout(label, format string, args ...any) {
 	r.warn("%s: %s", label, fmt.Sprintf(format, args...))
 }
 
-// Found reports whether a check has found seqd behind, or resuming has left a sequence suspended.
+// Found reports whether a check has found seqd behind, or a run leaves a sequence suspended or the cluster on hold.
 func (r *Report) Found() bool {
-	return len(r.Suspended) > 0 || (r.check && slices.ContainsFunc(r.Results, (*Result).isBehind))
+	return len(r.Suspended) > 0 || r.HoldRemains || (r.check && slices.ContainsFunc(r.Results, (*Result).isBehind))
 }
 
 // Complete reports whether the run has done everything that was asked.
@@ -152,8 +165,8 @@ func (r *Report) Complete() bool {
 	return r.Error == "" && !slices.ContainsFunc(r.Results, isIncomplete)
 }
 
-// Print writes a table of the results, the failures, and a conclusion. Only the warning about estimates, and then the
-// closing ones, follow that.
+// Print writes a table of the results, the failures, and a conclusion. The closing warnings and the operator's next
+// steps follow that.
 func (r *Report) Print(out io.Writer) error {
 	var b strings.Builder
 	for line := range strings.Lines(r.table()) {
@@ -165,15 +178,11 @@ func (r *Report) Print(out io.Writer) error {
 		b.WriteString(line + "\n")
 	}
 
-	if estimated := r.estimated(); estimated != nil {
-		b.WriteString("warning: " + estimateWarning(estimated) + "\n")
-	}
-
 	for _, warning := range r.closing {
 		b.WriteString("warning: " + warning + "\n")
 	}
 
-	_, err := io.WriteString(out, b.String())
+	_, err := io.WriteString(out, b.String()+r.nextSteps())
 	return err
 }
 
@@ -190,6 +199,8 @@ func (r *Report) table() string {
 		}
 		if result.Resumed {
 			status += ", resumed"
+		} else if result.isDoubted() && !result.failed() {
+			status += ", in doubt"
 		}
 
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n",
@@ -218,6 +229,10 @@ func (r *Report) notes() (lines []string) {
 		}
 	}
 
+	if estimated := r.estimated(); estimated != nil {
+		lines = append(lines, "warning: "+estimateWarning(estimated...))
+	}
+
 	for _, failure := range failures {
 		names := strings.Join(slices.Compact(labels[failure]), ", ")
 		lines = append(lines, fmt.Sprintf("error: %s: %s", names, failure))
@@ -240,11 +255,11 @@ func (r *Report) conclusion() string {
 		return "Nothing was changed. " + r.prediction()
 	case !r.Complete():
 		return r.unfinished()
-	case len(r.Suspended) > 0 && r.HoldRemains:
+	case r.HoldRemains:
 		return "The hold continues. " + r.stillSuspended()
-	case len(r.Suspended) > 0 && r.HoldEnded:
+	case r.Found() && r.HoldEnded:
 		return "The hold has ended. " + r.stillSuspended()
-	case len(r.Suspended) > 0:
+	case r.Found():
 		return r.stillSuspended()
 	case r.HoldEnded:
 		return "seqd is past all stored IDs. The hold has ended."
@@ -279,9 +294,9 @@ func (r *Report) prediction() string {
 		return "A run would fail."
 	case !r.Complete():
 		return "A run would advance only the entries that have no error, and would resume nothing."
-	case len(r.Suspended) > 0:
+	case r.Found():
 		return r.stillSuspended()
-	case r.resume && slices.ContainsFunc(r.Results, (*Result).wasHeld):
+	case r.wouldEndHold:
 		return "A run would pass all stored IDs, resume the sequences, and end the hold."
 	case r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
 		return "A run would pass all stored IDs, and resume the suspended sequences."
@@ -290,9 +305,29 @@ func (r *Report) prediction() string {
 	return "A run would pass all stored IDs."
 }
 
+// stillSuspended says why sequences stay suspended, or the hold continues.
 func (r *Report) stillSuspended() string {
-	return "These sequences are not in the file, and stay suspended: " + strings.Join(r.Suspended, ", ") +
-		". Add them, and run the command again."
+	var labels, sentences []string
+	for _, result := range r.Results {
+		if result.isDoubted() {
+			labels = append(labels, result.label)
+		}
+	}
+
+	if labels != nil {
+		verb := "are not"
+		if r.DryRun {
+			verb = "would not be"
+		}
+		sentences = append(sentences, fmt.Sprintf("These entries %s resumed, because their IDs may repeat: %s.",
+			verb, phrase.List(slices.Compact(labels), ", ")))
+	}
+	if r.unlisted != nil {
+		sentences = append(sentences, "These sequences are not in the file, and stay suspended: "+
+			strings.Join(r.unlisted, ", ")+". Add them, and run the command again.")
+	}
+
+	return strings.Join(sentences, " ")
 }
 
 func (r *Result) isSuspended() bool { return r.sequence.isSuspended() }
@@ -307,8 +342,8 @@ func (r *Report) WriteJSON(out io.Writer) error {
 	}
 
 	whole.Warnings = slices.Clone(r.Warnings)
-	for _, result := range r.estimated() {
-		whole.Warnings = append(whole.Warnings, estimateWarning([]*Result{result}))
+	for _, label := range r.estimated() {
+		whole.Warnings = append(whole.Warnings, estimateWarning(label))
 	}
 
 	encoder := json.NewEncoder(out)

@@ -92,8 +92,8 @@ func TestPlaceholders(t *testing.T) {
 				if strings.Contains(text, "DELETE") == c.arePlaceholders {
 					t.Errorf("with --gaps %q, got %s", gaps, text)
 				}
-				if report.HoldEnded != (c.arePlaceholders && gaps == KeepGaps) {
-					t.Errorf("with --gaps %q, HoldEnded is %v: %s", gaps, report.HoldEnded, text)
+				if report.HoldEnded || (l.paste(report, 0) > 0) != (c.arePlaceholders && gaps == KeepGaps) {
+					t.Errorf("with --gaps %q, the output is:\n%s", gaps, l.output(report))
 				}
 			}
 

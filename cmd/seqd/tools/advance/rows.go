@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
@@ -72,7 +74,7 @@ func (j *rowsJob) validate(ctx context.Context) (err error) {
 	}
 	want.columns = append(want.columns, "number")
 
-	j.evidence, err = j.run.describe(ctx, j.label, e.queries, want)
+	j.evidence, err = j.run.describe(ctx, j.Result, e.queries, want)
 	return err
 }
 
@@ -150,11 +152,37 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 
 	j.noteAge(c)
 	for _, doubt := range c.doubts {
-		j.evidence.warn("%s", doubt)
+		j.evidence.doubt("%s", doubt)
+	}
+	if j.run.onHold {
+		if err := j.doubtUnreturned(ctx, c); err != nil {
+			return err
+		}
 	}
 
 	j.evidence.warnAboutRelatives(ctx, rowParams, after(0))
 	return errors.Join(j.changes.flush(), j.pools.flush())
+}
+
+// doubtUnreturned looks for restored counters that a finished comparison has not seen.
+func (j *rowsJob) doubtUnreturned(ctx context.Context, c *comparison) error {
+	if c.Count == 0 {
+		j.run.markEstimated(j.Result)
+		return nil
+	}
+
+	e := j.entry
+	sql := pgsql.Format("SELECT count(%s) FROM %s", pgsql.Identifier(e.column), pgsql.Name(e.schema, e.name))
+
+	var rows int64
+	err := j.readTable(ctx, func(ctx context.Context, tx pgclient.Tx) error { return tx.QueryRow(ctx, sql).Scan(&rows) })
+	if err == nil && rows > c.matched {
+		j.evidence.doubt("the queries do not return %s of the table's %s, which may therefore repeat numbers. "+
+			"Check that they return each key exactly as the table has it",
+			humanize.Comma(rows-c.matched), phrase.GroupedCount(rows, "row"))
+	}
+
+	return err
 }
 
 func (j *rowsJob) verify(ctx context.Context) error {
@@ -233,14 +261,21 @@ func (j *rowsJob) lookUp(ctx context.Context, batch []record) (map[string]int64,
 		}
 	}
 
-	err := j.target.ask(ctx, func(ctx context.Context) error {
-		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
-			tx.UseNamed(e.schema, e.name)
-			return tx.Each(ctx, sql, []any{&index, &rows, &value}, addCounter, j.arguments(batch)...)
-		})
+	err := j.readTable(ctx, func(ctx context.Context, tx pgclient.Tx) error {
+		return tx.Each(ctx, sql, []any{&index, &rows, &value}, addCounter, j.arguments(batch)...)
 	})
 
-	return last, cmp.Or(refuseIfDenied(err), ambiguous)
+	return last, cmp.Or(err, ambiguous)
+}
+
+// readTable calls f in a transaction that can read the job's table.
+func (j *rowsJob) readTable(ctx context.Context, f func(context.Context, pgclient.Tx) error) error {
+	return refuseIfDenied(j.target.ask(ctx, func(ctx context.Context) error {
+		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+			tx.UseNamed(j.entry.schema, j.entry.name)
+			return f(ctx, tx)
+		})
+	}))
 }
 
 func (j *rowsJob) advance(ctx context.Context) error { return j.load(ctx, &j.changes) }

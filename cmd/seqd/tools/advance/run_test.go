@@ -157,20 +157,6 @@ func TestFailureKeepsTheHold(t *testing.T) {
 	}
 }
 
-func TestMarginCoversALateID(t *testing.T) {
-	l := newFixture(t, "CREATE SEQUENCE s")
-	l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
-	l.seqd.Hold()
-
-	store := when("verifying s", func() {
-		l.sql(l.shop, "INSERT INTO t VALUES (15)")
-	})
-
-	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"),
-		"The margin covers it", "The hold has ended")
-	l.want("SELECT nextval('s')", "[[16]]")
-}
-
 // TestGapsAreFilledOnlyIfForgotten has a series without the number 2, and a document that waits for a number.
 func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 	const loaded = "; INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1)"
@@ -282,9 +268,9 @@ func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
 			l.seqd.Hold()
 
 			report := l.run(Options{Resume: true},
-				documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL), "+c.documents), "The hold has ended")
+				documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL), "+c.documents))
 			got := regexp.MustCompile(`number \d+`).FindAllString(fmt.Sprint(report.Warnings), -1)
-			if fmt.Sprint(got) != c.want {
+			if fmt.Sprint(got) != c.want || !report.Complete() {
 				t.Errorf("got the warnings %q, want them about %s", report.Warnings, c.want)
 			}
 		})
@@ -309,11 +295,11 @@ func TestDryRunPredictsTheRun(t *testing.T) {
 		documents("s", "SELECT n::text, CASE WHEN n IN (1, 200) THEN n END FROM generate_series(1, 200) n")
 
 	l.run(Options{DryRun: true, Resume: true}, plain("o", "SELECT 5"), "stay suspended: s.")
-	dry := l.run(Options{DryRun: true, Resume: true, Margin: 10}, entries, "would be at 15, is unused",
+	dry := l.run(Options{DryRun: true, Resume: true, Margin: new(uint64(10))}, entries, "would be at 15, is unused",
 		"number 199 would be assigned", "end the hold")
 	l.want("SELECT is_called, (SELECT count(*) FROM sequence_keys), (SELECT count(*) FROM seqd.suspended_sequences) FROM o", "[[f 0 2]]")
 
-	l.run(Options{Resume: true, Margin: 10}, entries, "at 15, was unused", "and 98 more")
+	l.run(Options{Resume: true, Margin: new(uint64(10))}, entries, "at 15, was unused", "and 98 more")
 	assignments := dry.Results[1].Assignments
 	if len(assignments) != 198 {
 		t.Fatalf("the dry run lists %d assignments", len(assignments))

@@ -17,9 +17,10 @@ import (
 
 // source is one of the application's databases.
 type source struct {
-	conn   *pgclient.Conn
-	err    error // why the connection failed; it is not tried again
-	isSeqd bool
+	conn    *pgclient.Conn
+	err     error // why the connection failed; it is not tried again
+	isSeqd  bool
+	doubted bool // whether a warning says that the queries may miss IDs there
 
 	layout      *pginspect.Layout // nil until it is needed
 	unexamined  bool              // whether the role or the server cannot show the evidence
@@ -74,6 +75,7 @@ func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 	}
 
 	if standby && !r.Check {
+		s.doubted = true
 		r.report.warn("database %s is a standby, which may lack the latest IDs. Connect to the primary",
 			pgsql.Printable(name))
 		if !s.isSeqd {
@@ -101,10 +103,10 @@ var (
 
 // describe checks that the queries return the shape, without running them. It returns what PostgreSQL shows about the
 // last column of their results.
-func (r *run) describe(ctx context.Context, label string, queries []query, want shape) (*evidence, error) {
+func (r *run) describe(ctx context.Context, result *Result, queries []query, want shape) (*evidence, error) {
 	e := &evidence{
 		run:        r,
-		label:      label,
+		result:     result,
 		queries:    queries,
 		width:      len(want.columns),
 		footprints: map[string]*footprint{},
@@ -116,6 +118,8 @@ func (r *run) describe(ctx context.Context, label string, queries []query, want 
 		if err != nil {
 			return nil, err
 		}
+
+		result.databases = append(result.databases, q.database)
 
 		columns, err := conn.Describe(ctx, q.sql)
 		if err != nil {

@@ -105,13 +105,13 @@ func (e *evidence) awaitWriters(ctx context.Context) (open *openWriter) {
 		}
 
 		if err != nil && ctx.Err() == nil {
-			e.warn("cannot look for open transactions in database %s, whose IDs the queries would miss: %s",
+			e.doubt("cannot look for open transactions in database %s, whose IDs the queries would miss: %s",
 				pgsql.Printable(database), explain(err))
 		}
 
 		if len(left) > 0 {
 			open = &openWriter{left[0], database}
-			e.warn("%s is still open, and the queries cannot see its IDs. If they came from an old cluster or another generator, seqd can return them again. "+
+			e.doubt("%s is still open, and the queries cannot see its IDs. If they came from an old cluster or another generator, seqd can return them again. "+
 				"In that case, run the command again when it has ended, before the applications start", open)
 		}
 	})
@@ -124,13 +124,13 @@ func (e *evidence) warnAboutHiddenNumbers(ctx context.Context) {
 	e.eachPostgres(ctx, func(database string, s *source) {
 		f := e.footprint(ctx, database, s)
 		if q := f.stale; q != nil {
-			e.warn("the query on line %d reads a materialized view, which may lack a document that has an assigned number. "+
+			e.doubt("the query on line %d reads a materialized view, which may lack a document that has an assigned number. "+
 				"Read its tables instead, and run the command again before the applications start", q.line)
 		}
 
 		if q := f.remote; q != nil {
-			e.warn("the query on line %d seems to read another database, where an open transaction could be storing an assigned number. "+
-				"Add that database to the file, or run the command again when it has no open transactions, before the applications start", q.line)
+			e.doubt("the query on line %d seems to read another database, where an open transaction could be storing an assigned number. "+
+				"Query that database directly, or check that it has no open transactions, before the applications start", q.line)
 		}
 	})
 }
