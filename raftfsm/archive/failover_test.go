@@ -11,6 +11,7 @@ import (
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
 )
 
@@ -224,6 +225,7 @@ func TestWayBackFromOldPrimary(t *testing.T) {
 		x.wantKeys(5, 5)
 		x.wantProblem("")
 		x.stop()
+		x.only(x.a, x.b)
 		x.lists(x.replacement()).start().wantHold(false).wantKeys(6, 6)
 	})
 }
@@ -512,7 +514,14 @@ func TestInterruptedRestoreKeepsItsHold(t *testing.T) {
 			return store()
 		})
 		first.refuses("connection refused")
-		s.replacement().start().wantHold(true)
+
+		second := s.replacement()
+		second.config.Archive.Complete = true
+		created, err := node.Create(t.Context(), second.config)
+		if err != nil || !created.Decision.Overruled {
+			t.Fatalf("got %+v, %v; want a hold that overrules --complete", created.Decision, err)
+		}
+		second.start().wantHold(true)
 	})
 }
 
@@ -520,7 +529,7 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 	t.Run("the standby is down", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			x.lists(newServer(t, x.store)).refuses("b cannot be read")
-			x.lists(x.replacement()).start().wantHold(false)
+			x.lists(x.replacement()).start().wantHold(true) // This looks like an old primary that was only cut off.
 		})
 	})
 
@@ -539,7 +548,10 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			x.start().wantKeys(3, 3)
 			x.stop()
 			x.only(x.a)
-			r := x.lists(x.replacement()).start()
+			x.lists(newServer(t, x.store)).refuses("will start on hold, because b cannot be read")
+			r := x.lists(x.replacement())
+			r.config.Archive.Complete = true // The operator is wrong.
+			r.start().wantHold(false)
 			x.only(x.a, x.b)
 			time.Sleep(10 * time.Minute)
 

@@ -166,7 +166,13 @@ func TestRestoreWithHold(t *testing.T) {
 			}
 
 			r.start().wantHold(true)
-			r.lose().start().wantHold(true) // The archive has the hold too.
+
+			again := r.lose() // The archive has the hold too.
+			again.config.Archive.Complete = true
+			if created, err := node.Create(t.Context(), again.config); err != nil || !created.Decision.Overruled {
+				t.Fatalf("%s: got %+v, %v; want a hold that overrules --complete", c.name, created.Decision, err)
+			}
+			again.start().wantHold(true)
 		})
 	}
 }

@@ -33,7 +33,8 @@ func TestGoldenArchives(t *testing.T) {
 			s.store.SetRows(rows)
 
 			if version == 1 { // These records do not say where they were written.
-				s.store.Promote()
+				newServer(t, s.store).refuses("will start on hold, because the records are from release 0.6.0")
+				s.config.Archive.Complete = true
 			}
 
 			summary, err := archive.Inspect(t.Context(), s.store)

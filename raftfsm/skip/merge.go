@@ -231,9 +231,6 @@ func (m *Merged) mergeKeys(
 	return s.Apply(index, c).Err == nil
 }
 
-// Complete reports whether the merged state continues after all sequences and keys of the other replicas.
-func (m Merged) Complete() bool { return len(m.unmerged) == 0 }
-
 // String formats the result for a terminal. It is empty if there was no other replica.
 func (m Merged) String() string {
 	if m.replicas == 0 {

@@ -55,7 +55,7 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		var list strings.Builder
 		must.OK(t, m.WriteChecklist(&list))
 
-		if at, _ := s.Position(first); at.State.LastValue != x.want || !at.State.IsCalled || m.Complete() == x.listed {
+		if at, _ := s.Position(first); at.State.LastValue != x.want || !at.State.IsCalled || m.complete() == x.listed {
 			t.Errorf("%s: position %+v, want %d; %s", x.name, at.State, x.want, m)
 		}
 
@@ -74,7 +74,7 @@ func TestMergeGoesByNames(t *testing.T) {
 	here, _ := s.Position(first)
 
 	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
-	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() ||
+	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.complete() ||
 		!strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 3 more\n") {
 		t.Errorf("positions %+v and %+v; %s", here.State, both.State, m)
 	}
@@ -102,7 +102,7 @@ func TestMergeListsWhatPositionsHide(t *testing.T) {
 		"dropped there":       {newStore(t, ascending, 5, []string{"s"}), newStore(t, ascending, 5, nil), true},
 		"not yet known there": {newStore(t, ascending, 5, []string{"s"}), empty, false},
 	} {
-		if m := Merge(x.ours, 9, replicas(x.theirs)); m.Complete() == x.listed {
+		if m := Merge(x.ours, 9, replicas(x.theirs)); m.complete() == x.listed {
 			t.Errorf("%s: %s", name, m)
 		}
 	}
@@ -146,10 +146,10 @@ func TestMergeOfKeys(t *testing.T) {
 		}
 	}
 
-	if offset := s.Counters(first).Offset(); offset != 100 || !m.Complete() {
+	if offset := s.Counters(first).Offset(); offset != 100 || !m.complete() {
 		t.Errorf("the key offset is %d; %s", offset, m)
 	}
-	if m := Merge(newStore(t, ascending, 5, []string{"s"}), 9, replicas(other)); m.Complete() {
+	if m := Merge(newStore(t, ascending, 5, []string{"s"}), 9, replicas(other)); m.complete() {
 		t.Error("keys were merged into a database that lacks their extension")
 	}
 }
@@ -208,7 +208,7 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 
 		listed := strings.Count(m.String(), "is left out") == x.conflicts &&
 			strings.Count(list.String(), "request_omitted") == x.conflicts
-		if strings.Join(got, " ") != x.want || !m.Complete() || !listed {
+		if strings.Join(got, " ") != x.want || !m.complete() || !listed {
 			t.Errorf("%s: got the requests %s, want %s and %d conflicts; %s%s",
 				x.name, got, x.want, x.conflicts, m, &list)
 		}
@@ -224,7 +224,10 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 	// An earlier release may have stored two requests with one value.
 	s := withRequests(ascending, "a1")
 	m = Merge(s, 9, replicas(withRequests(ascending, "b2 c2")))
-	if !m.Complete() || s.Counters(first).Usage().Requests != 2 || len(m.conflicts) != 1 {
+	if !m.complete() || s.Counters(first).Usage().Requests != 2 || len(m.conflicts) != 1 {
 		t.Errorf("the merge has %d requests; %s", s.Counters(first).Usage().Requests, m)
 	}
 }
+
+// complete reports whether the merged state continues after all sequences and keys of the other replicas.
+func (m Merged) complete() bool { return len(m.unmerged) == 0 }

@@ -49,7 +49,7 @@ func TestReportMarksShuffledSequences(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 
-	text := Plan{Now: now}.Apply(s, 1<<22).String()
+	text := Plan{Now: now, Steps: new(uint64(1 << 40))}.Apply(s, 1<<22).String()
 	if strings.Count(text, "(shuffled)") != 1 {
 		t.Errorf("unexpected report:\n%s", text)
 	}

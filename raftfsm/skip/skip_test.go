@@ -168,7 +168,9 @@ func TestReport(t *testing.T) {
 	}
 
 	table := &engine.Table{OID: 5000, Schema: 1002, Name: "Counters"}
-	s := newStore(t, ascending, 1, names, table, (&engine.WorkerID{Number: engine.LastToken, Token: 1}).Object())
+	cycling := ascending
+	cycling.Cycle = true
+	s := newStore(t, cycling, 1, names, table, (&engine.WorkerID{Number: engine.LastToken, Token: 1}).Object())
 	r := Plan{Written: now.Add(-time.Hour), Now: now}.Apply(s, 9)
 	text := r.String()
 	for _, want := range []string{
