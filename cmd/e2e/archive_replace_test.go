@@ -118,3 +118,25 @@ func TestArchiveDownDuringRestore(t *testing.T) {
 		s.finishRestore(advance)
 	})
 }
+
+// Without an archive, the restore needs no flag. It must not claim that a node serves before the others have answered.
+func TestRestoreBeforeOtherNodes(t *testing.T) {
+	s := newArchiveSite(t, 3)
+	first, backup := s.nodes[0], filepath.Join(t.TempDir(), "backup")
+	s.create()
+	s.awaitCommand(`^0 healthy`, "health")
+	s.expect(`^0 `, s.seqd("backup", "--node", first.peer, backup))
+	s.loseDisks()
+
+	s.start(first, "--existing-cluster")
+	s.awaitCommand(`^2 .*seqd restore FILE`, "health")
+	s.expect(`^0 .*no connections until the other nodes.*end_hold\(\);\n$`,
+		s.run(nil, "restore", backup, "--data-dir", first.dir))
+
+	for _, n := range s.nodes[1:] {
+		s.start(n, "--existing-cluster")
+	}
+
+	s.await(`^t$`, func() string { return s.ask(s.nodes[2].sql, "SELECT seqd.end_hold()") })
+	s.awaitCommand(`^0 healthy: all 3`, "health")
+}

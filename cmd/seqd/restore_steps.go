@@ -66,7 +66,9 @@ func (o outcome) serverSteps() string {
 			o.serverArchive)
 	case storage.AwaitsArchive:
 		return fmt.Sprintf("The server accepts no connections until it can read the archive at %s.\n"+
-			"Make that reachable. Then seqd health says whether you must drop the table seqd_archive.\n", o.serverArchive)
+			"Make that reachable. Then seqd health says whether you must drop the table seqd_archive.\n"+
+			"To continue without it, restart the nodes without --archive, and drop the table when PostgreSQL is back.\n",
+			o.serverArchive)
 	case storage.Exited:
 		return text + "The server has stopped. Follow the advice in its server log, and start it again.\n"
 	}
