@@ -251,7 +251,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: sequences whose keys are suspended: {{ $value }}"
-          description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
+          description: On these sequences, nextval calls that pass a key fail. After a restore or a recovery, finish the restore procedure with seqd advance --resume. The view seqd.suspended_sequences shows what to do.
           runbook: docs/runbook.md#suspended-sequences
 
       - alert: SeqdSequenceSuspended

@@ -315,7 +315,7 @@ tests:
           - exp_labels: {severity: critical, job: seqd}
             exp_annotations:
               summary: 'seqd: sequences whose keys are suspended: 2'
-              description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
+              description: On these sequences, nextval calls that pass a key fail. After a restore or a recovery, finish the restore procedure with seqd advance --resume. The view seqd.suspended_sequences shows what to do.
               runbook: docs/runbook.md#suspended-sequences
       - eval_time: 15m
         alertname: SeqdSequenceSuspended
