@@ -261,6 +261,7 @@ INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
 	}
 
 	tooltest.Sync(shop, ids, 0, "--except", "unpaired,unowned,ring,bounded,hashed")
+	ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences")
 	ids.WantNext(map[string]int64{"unpaired": 5001, "unowned": 5001, "ring": 5001, "bounded": 5001, "hashed": 5001})
 }
 
@@ -271,7 +272,8 @@ func TestRemediesForLostKeys(t *testing.T) {
 	shop := tooltest.InPostgres(t, "SELECT")
 	next := tooltest.InSeqd(t, keysSchema)
 	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
-	wantAdvice(shop, ids, "Load its keys if it has any, resume it")
+	announced := tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'")
+	wantAdvice(shop, announced, "Load its keys if it has any, resume it")
 	wantAdvice(ids, next, "correct them, and resume the sequence")
 	ids.Exec("SELECT seqd.resume('invoices', skip => 10)")
 	wantAdvice(shop, ids, "Insert the last value of each key .* seqd.advance, and then use --except")

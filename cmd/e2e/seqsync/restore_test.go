@@ -1,21 +1,25 @@
 package seqsync
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
-// restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup. The flags are
-// those of seqd restore.
-func restoredSeqd(t *testing.T, setup string, flags ...string) *tooltest.Database {
+// restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup. It is on hold.
+func restoredSeqd(t *testing.T, setup string) *tooltest.Database {
 	dir := t.TempDir()
 	clusterPort := ports.AddrForTest(t)
 	old := seqdserver.ForTest(t, seqdserver.Options{
@@ -25,8 +29,8 @@ func restoredSeqd(t *testing.T, setup string, flags ...string) *tooltest.Databas
 	name := tooltest.NewDatabase(t, old.Port(), setup).Name
 	tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
 	must.OK(t, old.Kill9())
-	tooltest.Seqd(t, 0, append([]string{"restore", filepath.Join(dir, "backup"),
-		"--data-dir", filepath.Join(dir, "new"), "--skip", "100"}, flags...)...)
+	tooltest.Seqd(t, 0, "restore", filepath.Join(dir, "backup"),
+		"--data-dir", filepath.Join(dir, "new"), "--skip", "100")
 
 	return tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "new")}), name)
 }
@@ -35,15 +39,23 @@ func restoredSeqd(t *testing.T, setup string, flags ...string) *tooltest.Databas
 func TestDuringAHold(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, "CREATE TABLE orders (id bigserial PRIMARY KEY); INSERT INTO orders VALUES (5000)")
-	ids := restoredSeqd(t, "CREATE SEQUENCE orders_id_seq", "--hold")
+	shop := tooltest.InPostgres(t, `CREATE TABLE orders (id bigserial PRIMARY KEY); INSERT INTO orders VALUES (5000);
+CREATE TABLE idle (id bigserial PRIMARY KEY)`)
+	ids := restoredSeqd(t, "CREATE SEQUENCE orders_id_seq; CREATE SEQUENCE idle_id_seq")
 
-	tooltest.WantLine(t, tooltest.Sync(shop, ids, 0), "stay held")
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 0), "stay held", "seqd.resume", "hint", "seqd.end_hold")
 	tooltest.WantLine(t, tooltest.Sync(ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2),
 		"held on the source")
 
 	ids.Exec("SELECT seqd.resume('orders_id_seq')")
-	ids.WantNext(map[string]int64{"orders_id_seq": 5001})
+	rejection, ok := errors.AsType[*pgconn.PgError](ids.TryExec("SELECT seqd.resume('idle_id_seq')"))
+	if !ok {
+		t.Fatal("a sequence that has passed no ID was resumed")
+	}
+
+	_, statement, _ := strings.Cut(rejection.Hint, "Then run: ")
+	ids.Exec(strings.Replace(statement, "=> N", "=> 0", 1) + "SELECT seqd.end_hold()")
+	ids.WantNext(map[string]int64{"orders_id_seq": 5001, "idle_id_seq": 101})
 }
 
 func TestUncheckedAfterRestore(t *testing.T) {
@@ -62,10 +74,6 @@ CREATE SEQUENCE orders; CREATE SEQUENCE stale; CREATE SEQUENCE bounded_id_seq; C
 CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
 CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled'`)
 
-	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "fine_id_seq"),
-		"unchecked", "public.fine_id_seq", "suspended")
-	ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'")
-
 	out := tooltest.Sync(shop, ids, 2)
 	for name, advice := range map[string]string{
 		"orders":         "--map NAME=public.orders",
@@ -82,9 +90,8 @@ CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE ti
 
 	tooltest.WantLine(t, out, "1 up to date, 8 unchecked")
 	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "orders"), "unchecked public.orders")
-	tooltest.WantLine(t, tooltest.Sync(tooltest.NewDatabase(t, ids.Port, "CREATE SEQUENCE fine_id_seq"),
-		ids, 2, "--only", "fine_id_seq"),
-		"unchecked", "restored too")
+	other := tooltest.NewDatabase(t, ids.Port, "CREATE SEQUENCE fine_id_seq; "+sqltest.ResumeAll)
+	tooltest.WantLine(t, tooltest.Sync(other, ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
 	tooltest.WantLine(t,
 		tooltest.Sync(tooltest.InPostgres(t, "SELECT"), &tooltest.Database{Port: ids.Port, Name: "postgres"}, 2),
 		"has no sequences")
@@ -92,9 +99,10 @@ CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE ti
 	shop.Exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")
 	tooltest.Sync(shop, ids, 0, "--map", "named=public.orders",
 		"--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
+	sqltest.EndHold(t, ids.DSN())
 	ids.WantNext(map[string]int64{"orders": 5001, "stale": 6001})
 
-	// A node that has joined the restored one does not know of the restore.
+	// After the hold, no node knows of the restore.
 	tooltest.WantLine(t, tooltest.Sync(shop, tooltest.InSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"),
 		"unchecked public.orders")
 }
@@ -123,9 +131,10 @@ CREATE SEQUENCE remote; CREATE FOREIGN TABLE remote_rows (id bigint DEFAULT next
 	tooltest.WantLine(t, out, "unchecked public.hashed:", "public.hashes.hash")
 	tooltest.WantLine(t, out, "unchecked public.dated:", "public.dates.id")
 	tooltest.WantLine(t, out, "unchecked public.remote:")
+	ids.Exec(sqltest.ResumeAll)
 	ids.WantNext(map[string]int64{"label": 5001, "scaled": 6001})
 
-	// Now that the restore is complete, the node can be the source of a migration.
+	// Now that its sequences are resumed, the node can be the source of a migration.
 	tooltest.WantLine(t, tooltest.Sync(ids, shop, 0), "note", "the source is a restored seqd node")
 	shop.WantNext(map[string]int64{"label": 5002})
 }

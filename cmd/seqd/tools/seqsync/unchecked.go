@@ -28,8 +28,8 @@ func (db *database) readHeld(ctx context.Context) error {
 // noteHeld reminds the user that the command resumes nothing.
 func (r *Report) noteHeld(target *database) {
 	if len(target.held) > 0 {
-		r.add(Note, r.Target,
-			"the sequences stay held. Call seqd.resume when you have covered every database that stores their IDs")
+		r.add(Note, r.Target, "the sequences stay held. When you have covered every database that stores their IDs, "+
+			"call seqd.resume for each one, and follow the hint if that fails. Then call seqd.end_hold")
 	}
 }
 
@@ -41,8 +41,8 @@ func (db *database) checkNotEmpty() error {
 	return nil
 }
 
-// supplies reports whether the target has generated the IDs in the columns of s, a sequence of the source. Without a
-// hold, only the restored node knows of a restore. On other nodes, the sign is that s does nothing but name a column.
+// supplies reports whether the target has generated the IDs in the columns of s, a sequence of the source. After the
+// hold, no node knows of a restore. The sign is then that s does nothing but name a column.
 func supplies(source, target *database, s *pginspect.Sequence) bool {
 	return target.restored || (target.isSeqd && !source.isSeqd && isUnused(s) && hasIDColumn(s) &&
 		!slices.ContainsFunc(s.Columns, (*pginspect.Column).UsesSequence))
