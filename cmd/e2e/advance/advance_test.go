@@ -293,7 +293,7 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 	c := newShop(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE small MAXVALUE 300")
 	c.ids.Exec("CREATE DATABASE other")
 	tooltest.On(t, c.server, "other").Exec(shuffled)
-	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold --skip 1")
+	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --skip 1")
 	must.OK(t, c.server.Stop())
 	c.start("data")
 	entries := "sequences:\n  s: {keys: none, queries: {a: SELECT 5}}\n"
@@ -308,9 +308,9 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 
 	entries += "  small: {keys: none, queries: {a: SELECT 100}}\n  other.public.s: {keys: none, queries: none}\n"
 	file := advanceFile(c.ids, c.eu, c.us, entries)
-	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "The hold has ended")
+	c.followOutput(tooltest.Seqd(t, 1, "advance", file, "--resume"), "0")
 	tooltest.Seqd(t, 0, "advance", file, "--resume")
-	c.ids.WantNext(map[string]int64{"s": 1006, "small": 103}) // Each has skipped one margin, of at most 1%.
+	c.ids.WantNext(map[string]int64{"s": 1000006, "small": 103}) // Each has skipped one margin, of at most 1%.
 
 	position := tooltest.On(t, c.server, "other").Number("SELECT seqd.position_of('s', nextval('s'))")
 	if position < 1001000 || position > 1001100 {
@@ -318,19 +318,20 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 	}
 }
 
-// Without a hold, only keys are suspended, and their owner can finish the restore.
-func TestResumeWithoutAHold(t *testing.T) {
+// The owner of a sequence can resume it, but cannot end the hold.
+func TestResumeAsTheOwner(t *testing.T) {
 	t.Parallel()
 
 	c := newShop(t, withKeys+"CREATE ROLE app LOGIN; CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO app")
 	c.ids.Exec("SELECT nextval('s'), nextval('s', 'x')")
 	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", "--draft", c.ids.DSN()), "queries-without-key: # Write none")
-	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data")
-	must.OK(t, c.server.Stop())
-	c.start("data")
+	c.run("seqd backup backup --node " + c.node)
+	c.restore("")
 	file := advanceFile(c.ids, c.eu, c.us, entryOf("counters", "SELECT 'x', 90000"))
-	tooltest.WantLine(t, c.run("sed '1s/user=postgres/user=app/' "+file+" | seqd advance - --resume"),
-		"advanced, resumed")
+	out := c.run("sed '1s/user=postgres/user=app/' " + file + " | seqd advance - --resume || test $? = 2")
+	tooltest.WantLine(t, out, "advanced, resumed")
+	tooltest.WantLine(t, out, "error: ", "only a superuser can end the hold", "SELECT seqd.end_hold()")
+	c.ids.Exec("SELECT seqd.end_hold()")
 
 	if n := c.ids.Number("SELECT nextval('s', 'x')"); n != 90001 {
 		t.Errorf("the key continues at %d", n)

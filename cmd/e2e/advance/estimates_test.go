@@ -11,13 +11,6 @@ import (
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
-// restore replaces the server with one that is restored from the file "backup", and is on hold.
-func (c *company) restore(flags string) {
-	must.OK(c.t, c.server.Stop())
-	c.run("rm -rf data", "seqd restore backup --data-dir data --hold "+flags)
-	c.start("data")
-}
-
 // TestRestoreOfAQueue has a moved serial column whose rows are all gone, and two sequences that were never used.
 func TestRestoreOfAQueue(t *testing.T) {
 	t.Parallel()
@@ -36,11 +29,11 @@ func TestRestoreOfAQueue(t *testing.T) {
   mixed: *empty
   keyed: {keys: counters, queries-without-key: none, queries: {a: "SELECT 'x', 2"}}`)
 
-	out := tooltest.Seqd(t, 0, "advance", file, "--resume")
+	out := tooltest.Seqd(t, 1, "advance", file, "--resume", "--margin", "0")
 	tooltest.WantLine(t, out, "warning: s, unused, mixed: ", "only an estimate")
 	tooltest.WantLine(t, out, "warning: keyed: ", "do not return 1 of the 2 keys")
 
-	c.ids.Exec(strings.Replace(regexp.MustCompile("SELECT .*?;").FindString(out), " N", " 900000", 1))
+	c.followOutput(out, "900000")
 	if next := c.ids.Number("SELECT nextval('s')"); next <= last {
 		t.Errorf("the sequence continues at %d, but has returned %d", next, last)
 	}
@@ -69,7 +62,7 @@ func TestEstimateBeyondAColumn(t *testing.T) {
 
 	recoverFrom := func(c *company, prepare, flags string) {
 		must.OK(c.t, c.server.Stop())
-		c.run(prepare, "seqd cluster recover --data-dir data --hold --yes "+flags)
+		c.run(prepare, "seqd cluster recover --data-dir data --yes "+flags)
 		c.start("data")
 	}
 

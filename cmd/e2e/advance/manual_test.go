@@ -203,7 +203,7 @@ func TestRehearsal(t *testing.T) {
 	c.ids.Exec("SELECT nextval('orders'), nextval('events'), nextval('customer_numbers'), nextval('tickets', 'acme')")
 }
 
-// After a restore that has lost nothing, the command has no key to load. seqd.resume warns about that, but the
+// After a restore that has lost nothing, the command has no key to load. seqd.resume rejects that, but the
 // command must not.
 func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	t.Parallel()
@@ -234,6 +234,7 @@ func TestRenumberADuplicate(t *testing.T) {
 				"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
 			c.eu.Exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
 			c.us.Exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
+			c.useShop(3)
 			c.run("seqd backup backup --node " + c.node)
 			c.restore("")
 			c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))

@@ -1,7 +1,6 @@
 package advance
 
 import (
-	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/tooltest"
@@ -14,19 +13,16 @@ func TestRestoreWithAnOutdatedCopy(t *testing.T) {
 	c := newShop(t, withKeys+"CREATE SEQUENCE s; INSERT INTO sequence_keys VALUES ('s', 'x', 10)")
 	current := tableWith(t, "(15, 'x')")
 	outdated := tableWith(t, "(5, 'x')")
-	warns := func(shop *tooltest.Database, flag string) bool {
-		out := tooltest.Seqd(t, 0, "advance", advanceFile(c.ids, shop, shop, counterEntry), flag)
-		return strings.Contains(out, "outdated copy")
-	}
 
 	c.run("seqd backup backup --node " + c.node)
 	c.restore("")
-	if !warns(outdated, "--resume") {
-		t.Error("the outdated copy causes no warning")
-	}
+	out := tooltest.Seqd(t, 1, "advance", advanceFile(c.ids, outdated, outdated, counterEntry), "--resume")
+	wantWarning(t, out, "outdated copy")
+	wantSuspended(c.ids, "nextval('s', 'x')")
 
 	// Follow the warning's advice.
-	if warns(current, "--resume") || c.ids.Number("SELECT nextval('s', 'x')") != 16 {
-		t.Error("the corrected file causes a warning, or does not advance the key")
+	wantWarning(t, tooltest.Seqd(t, 0, "advance", advanceFile(c.ids, current, current, counterEntry), "--resume"), "")
+	if next := c.ids.Number("SELECT nextval('s', 'x')"); next != 16 {
+		t.Errorf("the key continues at %d", next)
 	}
 }

@@ -252,7 +252,7 @@ func TestWriterStartsAfterAnEarlierRun(t *testing.T) {
 		"stays open":     {gap, "BEGIN; " + store, "may be storing a number"},
 		"commits":        {gap, store, `document "late" has just stored the number 3`},
 		"other document": {gap, wait, resumed},
-		"no gap":         {"", "BEGIN; " + wait, resumed},
+		"no gap":         {"", "BEGIN; " + wait, "is still open"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -273,6 +273,9 @@ func TestWriterStartsAfterAnEarlierRun(t *testing.T) {
 
 			if name == "stays open" { // A run fails until the transaction has ended.
 				tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--resume"), c.want)
+			}
+			if strings.HasPrefix(c.write, "BEGIN") {
+				shop.wantHold(true)
 				writer.Exec("ROLLBACK")
 				tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), resumed)
 			}
@@ -285,12 +288,9 @@ func TestWarnsAboutRemoteWriters(t *testing.T) {
 	t.Parallel()
 
 	remote := tooltest.InPostgres(t, withGap)
-	shop := tooltest.InPostgres(t, fmt.Sprintf(`CREATE EXTENSION postgres_fdw; CREATE EXTENSION dblink;
-CREATE SERVER remote FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '127.0.0.1', port '%d', dbname '%s');
-CREATE USER MAPPING FOR PUBLIC SERVER remote OPTIONS (user 'postgres', password_required 'false');
-IMPORT FOREIGN SCHEMA public FROM SERVER remote INTO public; CREATE TABLE copied AS TABLE t;
+	shop := tooltest.InPostgres(t, linkTo(remote)+fmt.Sprintf(`CREATE EXTENSION dblink; CREATE TABLE copied AS TABLE t;
 CREATE FUNCTION linked() RETURNS SETOF t SECURITY DEFINER LANGUAGE sql
-AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, remote.Port, remote.Name, remote.DSN()))
+AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, remote.DSN()))
 
 	_, file := gaplessFile(t, shop, map[string]string{
 		"foreign_table": "SELECT k, r, id FROM t",

@@ -22,8 +22,9 @@ import (
 // The tests share these servers. Each test has its own databases.
 var (
 	SharedPostgres = pgserver.Shared(pgserver.Options{Settings: map[string]string{
-		"wal_level":        "logical",
-		"wal_writer_delay": "10ms",
+		"wal_level":                 "logical",
+		"wal_writer_delay":          "10ms",
+		"max_prepared_transactions": "4",
 	}})
 	SharedSeqd = seqdserver.Shared(func() (*seqdserver.Server, error) {
 		return seqdserver.Start(seqdserver.Options{})
