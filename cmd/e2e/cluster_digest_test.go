@@ -245,7 +245,5 @@ func mergeReplicas(t *testing.T, c *seqdserver.Cluster) {
 
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
 	awaitHealth(t, c.Peer(0), 1, "end the hold with seqd advance ids.yaml --resume")
-
-	sqltest.Connect(t, c.DSN(0)).
-		Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	sqltest.EndHold(t, c.DSN(0))
 }

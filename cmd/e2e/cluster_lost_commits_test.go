@@ -70,7 +70,7 @@ func TestCommitsLost(t *testing.T) {
 	awaitStopped()
 
 	must.OK(t, c.Stop(0))
-	if out, err := seqdserver.Run("cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes"); err == nil ||
+	if out, err := seqdserver.Run("cluster", "recover", "--data-dir", c.DataDir(0), "--yes"); err == nil ||
 		!strings.Contains(out+err.Error(), "Nothing was changed. Keep every data directory") {
 		t.Errorf("a recovery beside the running nodes returned %v: %s", err, out)
 	}

@@ -38,7 +38,7 @@ func TestDataAtRisk(t *testing.T) {
 	// Restoring before the server has stopped is a mistake, but must not damage the restored data.
 	backup := filepath.Join(t.TempDir(), "backup")
 	for _, args := range [][]string{{"backup", backup, "--node", c.Peer(0)}, {
-		"restore", backup, "--hold", "--data-dir", dir, "--node-id", seqdserver.NodeID(0),
+		"restore", backup, "--data-dir", dir, "--node-id", seqdserver.NodeID(0),
 	}} {
 		if out, err := seqdserver.Cmd(t.Context(), args...).CombinedOutput(); err != nil {
 			t.Fatalf("seqd %s: %v: %s", args[0], err, out)

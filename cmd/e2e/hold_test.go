@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
@@ -52,14 +50,19 @@ func TestHoldInCluster(t *testing.T) {
 		DataDir: t.TempDir(),
 		Args:    []string{"--admin-listen", "127.0.0.1:0"},
 	})
-	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s; CREATE SEQUENCE cached WITH (order = node, offline = '2s')", "[]")
+	wantOutcome(t, c.DSN(0), `CREATE SEQUENCE s; CREATE SEQUENCE cached WITH (order = node, offline = '2s');
+		CREATE ROLE app; CREATE TABLE counter AS SELECT 1 AS n; GRANT ALL ON counter TO app`, "[]")
+	const count = "SET ROLE app; UPDATE counter SET n = n + 1 RETURNING n"
+	const lease = "SELECT count(*) FROM seqd.lease('w', '1 hour')"
 	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
-	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--skip=0", "--yes")
+	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--skip=0", "--yes")
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
 
 	for i, s := range c.Nodes {
 		wantOutcome(t, c.DSN(i), "SELECT nextval('s')", "is held")
 		wantOutcome(t, c.DSN(i), "SELECT nextval('cached')", "is held")
+		wantOutcome(t, c.DSN(i), count, "55000")
+		wantOutcome(t, c.DSN(i), lease, "55000")
 		wantOutcome(t, c.DSN(i), "SHOW seqd.restored", "[[on]]")
 		awaitHealth(t, c.Peer(i), 1, "on hold")
 		awaitAdminPage(t, s, "/readyz", http.StatusOK, "^ok: .*; on hold")
@@ -82,7 +85,7 @@ func TestHoldInCluster(t *testing.T) {
 
 	// The operator sees this position, so no node may return an earlier value from its cache.
 	seen := sqltest.Column[int64](sqltest.Connect(t, c.DSN(0)), "SELECT last_value FROM cached")[0]
-	wantOutcome(t, c.DSN(1), "SELECT seqd.resume('s', skip => 500), seqd.resume('cached')", "[[t t]]")
+	wantOutcome(t, c.DSN(1), "SELECT seqd.resume('s', skip => 500), seqd.resume('cached', skip => 0)", "[[t t]]")
 	for i := range c.Nodes {
 		wantOutcome(t, c.DSN(i), fmt.Sprint("SELECT nextval('s') > 500, nextval('cached') >= ", seen), "[[t t]]")
 	}
@@ -92,6 +95,8 @@ func TestHoldInCluster(t *testing.T) {
 	awaitLogged(t, c.Nodes[2], "action=DROP object=hold")
 	awaitHealth(t, c.Peer(0), 0, "healthy")
 	wantOutcome(t, c.DSN(0), "SHOW seqd.restored", "[[off]]")
+	wantOutcome(t, c.DSN(1), count, "[[2]]")
+	wantOutcome(t, c.DSN(1), lease, "[[1]]")
 }
 
 // TestEndedHoldIsNotReported restarts nodes whose snapshots contain a hold, both before and after the hold ends.
@@ -105,7 +110,7 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 	})
 	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s", "[]")
 	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
-	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes")
+	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--yes")
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
 
 	wantNoHold := func() {
@@ -130,7 +135,7 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 		awaitAdminPage(t, s, "/", http.StatusOK, "(?s)(The cluster is on hold.*){2}")
 	}
 
-	wantOutcome(t, c.DSN(0), "SELECT seqd.resume('s'); SELECT seqd.end_hold()", "[[t]]")
+	sqltest.EndHold(t, c.DSN(0))
 	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Restart(0)))
 	wantNoHold()
 
@@ -141,35 +146,32 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 	awaitAdminPage(t, c.Nodes[0], "/metrics", http.StatusOK, `seqd_suspensions\{cause="held",missing="position"\} 0`)
 }
 
-// TestRestoreWithoutHoldLeadsToTheProcedure runs the command with which a restore offers to add the hold afterward.
-func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
+// TestHoldWithAndWithoutTheFlag also runs the commands of release 1.1.0, which needed --hold.
+func TestHoldWithAndWithoutTheFlag(t *testing.T) {
 	t.Parallel()
 
 	node := ports.AddrForTest(t)
 	backup := filepath.Join(t.TempDir(), "backup")
-	data := filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}})
 	wantOutcome(t, s.DSN(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "[]")
 	wantOutcome(t, s.DSN(), "SELECT nextval('s', 'k')", "[[1]]")
 	seqdserver.RunForTest(t, "backup", backup, "--node", node)
 
-	out := seqdserver.RunForTest(t, "restore", backup, "--data-dir", data)
-	command := regexp.MustCompile(`seqd (cluster recover .*)`).FindStringSubmatch(out)
-	if command == nil || !strings.Contains(out, "WARNING: without --hold") {
-		t.Fatalf("the restore printed:\n%s", out)
-	}
+	for _, flag := range []string{"--hold", "--skip=1000"} {
+		data := filepath.Join(t.TempDir(), "data")
+		for _, command := range [][]string{{"restore", backup}, {"cluster", "recover", "--yes"}} {
+			seqdserver.RunForTest(t, append(command, "--data-dir", data, flag)...)
+			s := seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
 
-	seqdserver.RunForTest(t, strings.Fields(command[1])...)
+			wantOutcome(t, s.DSN(), "SELECT nextval('s')", "is held")
+			wantOutcome(t, s.DSN(), "SELECT nextval('s', 'k')", "55000")
+			wantOutcome(t, s.DSN(), "SELECT suspended FROM seqd.stat_keys()", "[[t]]")
+			wantOutcome(t, s.DSN(), "SELECT seqd.resume('s')", "none has been loaded since the restore")
 
-	// The warning about the keys depends on the stored state, so it must survive a snapshot.
-	s = seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
-	wantOutcome(t, s.DSN(), "SELECT nextval('s')", "is held")
-
-	var warnings string
-	conn := sqltest.Connect(t, s.DSN(), sqltest.OnNotice(func(n *pgconn.Notice) { warnings += n.Message }))
-	conn.Exec("SELECT seqd.resume('s')")
-	if !strings.Contains(warnings, "none has been loaded") {
-		t.Errorf("resuming the keys gave the warnings %q", warnings)
+			sqltest.EndHold(t, s.DSN())
+			wantOutcome(t, s.DSN(), "SELECT suspended, nextval('s', 'k') > 1 FROM seqd.stat_keys()", "[[f t]]")
+			must.OK(t, s.Stop())
+		}
 	}
 }
 
@@ -214,8 +216,10 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	}
 
 	s = seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
-	awaitLogged(t, s, "positions are estimates")
-	wantOutcome(t, s.DSN(), "SELECT nextval('s'), current_setting('seqd.restored')", "[[11 on]]")
+	awaitLogged(t, s, "on hold")
 	must.OK(t, errors.Join(s.Stop(), s.Restart()))
-	wantOutcome(t, s.DSN(), "SHOW seqd.restored", "[[off]]")
+	wantOutcome(t, s.DSN(), "SHOW seqd.restored", "[[on]]")
+
+	sqltest.EndHold(t, s.DSN())
+	wantOutcome(t, s.DSN(), "SELECT nextval('s'), current_setting('seqd.restored')", "[[11 off]]")
 }

@@ -109,7 +109,7 @@ func TestDumpFillsKeyMemory(t *testing.T) {
 	c.expect(dumpMode+"; BEGIN", "[]")
 	load(keyRows(4000), "omit --single-transaction", "later,live,s")
 	c.expect("SELECT count(*) FROM sequence_keys", "[[0]]")
-	c.expect(dumpMode+"; SELECT seqd.resume_keys('s'), seqd.resume_keys('live')", "[[t t]]")
+	c.expect(dumpMode+"; SELECT seqd.resume_keys('s', 0), seqd.resume_keys('live', 0)", "[[t t]]")
 
 	load(keyRows(4700), "<nil>", "later") // The load resumes only the sequences that it has suspended.
 	c.expect("SELECT count(*), sum(last_value) FROM sequence_keys", "[[4700 32900]]")

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
@@ -33,12 +32,11 @@ func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 databases: {shop: %q}
 sequences:
   invoices: {keys: gapless, queries: {shop: "SELECT number_key, id, number FROM documents"}, queries-without-key: none}
-  plain: {keys: none, queries: none}
 `, ids, shop), 0o600))
 	seqdserver.RunForTest(t, "advance", file, "--resume")
 }
 
-// TestGaplessNumbersAfterRestore restores a backup without a hold, rebuilds the numbers, and retries every request.
+// TestGaplessNumbersAfterRestore restores a backup, rebuilds the numbers, and retries every request.
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
 
@@ -57,7 +55,6 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	number := func(id string) int64 { return sqltest.Column[int64](seqd, allocate, keyOf(id), id)[0] }
 
 	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = 'forever')")
-	seqd.Exec("CREATE SEQUENCE plain")
 	app.Exec(table)
 	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h", "x", "y"}
 	for _, id := range ids {
@@ -80,13 +77,6 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	seqdserver.RunForTest(t, "restore", backup, "--data-dir", restored)
 	dsn := seqdserver.ForTest(t, seqdserver.Options{DataDir: restored, Args: []string{"--cluster-listen", "off"}}).DSN()
 	seqd = sqltest.Connect(t, dsn)
-
-	// A sequence without keys is listed too. Its hint must say that calls without a key work.
-	seqd.Exec("SELECT nextval('plain')")
-	hints := sqltest.Column[string](seqd, "SELECT hint FROM seqd.suspended_sequences WHERE sequencename = 'plain'")
-	if !strings.Contains(fmt.Sprint(hints), "Calls without a key are not affected") {
-		t.Errorf("hints for a sequence without keys: %q", hints)
-	}
 
 	rebuildGaplessNumbers(t, dsn, shop)
 

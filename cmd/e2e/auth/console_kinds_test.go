@@ -68,7 +68,7 @@ func (s *consoleServer) await(patterns ...string) {
 	}
 }
 
-// TestConsoleShowsKinds follows a sequence of each kind through use, a lock wait, a restore and seqd.resume_keys.
+// TestConsoleShowsKinds follows a sequence of each kind through use, a lock wait, a restore and its hold.
 func TestConsoleShowsKinds(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
@@ -108,7 +108,7 @@ func TestConsoleShowsKinds(t *testing.T) {
 	seqdserver.RunForTest(t, "backup", "--node", s.peer, backup)
 	seqdserver.RunForTest(t, "restore", "--data-dir", restored, backup)
 	s = startConsole(t, restored)
-	s.await("Sequence &lt;i&gt; is suspended Calls", keyed+"Suspended", "Sequence users is suspended without keys")
-	sqltest.Run(t, s.DSN(), "SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys()")
+	s.await("The cluster is on hold", keyed+"Suspended")
+	sqltest.EndHold(t, s.DSN())
 	s.await(keyed+"0 ", "UTC (Healthy|Sequence events is ahead)")
 }

@@ -157,7 +157,7 @@ func TestUnfinishedRestore(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	data := filepath.Join(t.TempDir(), "data")
 	tooltest.Seqd(t, 0, "backup", backup, "--node", node)
-	tooltest.Seqd(t, 0, "restore", backup, "--data-dir", data, "--hold", "--skip", "0")
+	tooltest.Seqd(t, 0, "restore", backup, "--data-dir", data, "--skip", "0")
 	ids := tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
 
 	rejected(a, "seqd has been restored", shard(ids, "1/2")...)
@@ -165,7 +165,7 @@ func TestUnfinishedRestore(t *testing.T) {
 
 	const end = "SELECT max_value FROM pg_sequences WHERE sequencename = 'orders_id_seq'"
 	ids.Exec(fmt.Sprintf("SELECT seqd.advance('orders_id_seq', %d)", max(a.Number(end), b.Number(end))))
-	ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	sqltest.EndHold(t, ids.DSN())
 	for i, db := range []*database{a, b} {
 		detach(db, append(shard(ids, fmt.Sprint(i+1, "/2")), "--only", "orders_id_seq")...)
 		insert(db, 1000, "orders")

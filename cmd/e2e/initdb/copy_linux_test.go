@@ -69,7 +69,7 @@ func TestCopyDoesNotStart(t *testing.T) {
 
 	sh("cp -a restored/data/. moved")
 	refuse("moved")
-	start(t, "", "cluster", "recover", "--data-dir", filepath.Join(home, "restored/data"), "--hold", "--yes").exits(0)
+	start(t, "", "cluster", "recover", "--data-dir", filepath.Join(home, "restored/data"), "--yes").exits(0)
 	serve("restored/data").await("ready:").expect("", "", nextOrder, "55000")
 }
 

@@ -207,8 +207,8 @@ func TestExistingCluster(t *testing.T) {
 	start(t, "", "init", "--data-dir", typo).exits(1, forbidden, "#restore-procedure")
 	start(t, "", "init", "--data-dir", typo, "--existing-cluster=false").exits(1, forbidden)
 
-	start(t, "", "restore", backup, "--hold", "--data-dir", typo, "--node-id", "n2").exits(1, `--node-id is "n2" here`)
-	start(t, "", "restore", backup, "--hold", "--data-dir", typo).exits(0, "n1")
+	start(t, "", "restore", backup, "--data-dir", typo, "--node-id", "n2").exits(1, `--node-id is "n2" here`)
+	start(t, "", "restore", backup, "--data-dir", typo).exits(0, "n1")
 	s.await("ready:").expect("", "", nextOrder, "55000")
 
 	start(t, "", config, "--ephemeral", "--init", orders(t)).await("ready:").expect("", "", nextOrder, "1")

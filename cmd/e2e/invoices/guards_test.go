@@ -64,7 +64,7 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	shop.Exec("INSERT INTO documents VALUES ('first', 'o''neil/1998', 1), ('second', 'o''neil/1998', NULL)")
 	s.suspendKeys(t)
 	expect("add o'neil second", 1, "are suspended") // An import would be the wrong remedy.
-	inSeqd("SELECT seqd.resume_keys('invoices')")
+	inSeqd("SELECT seqd.resume_keys('invoices', skip => 0)")
 	expect("add o'neil second", 1, load)
 	inSeqd(load)
 	expect("add o'neil second", 0, "second INV-1998-000002\n")

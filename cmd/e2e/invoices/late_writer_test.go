@@ -192,7 +192,7 @@ func (o *office) restoreDuring(documents []string) {
 	}
 
 	must.OK(o.t, o.server.Stop())
-	o.run("seqd restore backup --data-dir new --hold")
+	o.run("seqd restore backup --data-dir new")
 	o.start("new")
 	o.ids = sqltest.Connect(o.t, o.idsDSN())
 	tooltest.WantLine(o.t, o.run("seqd advance ids.yaml --resume"), "The hold has ended")

@@ -91,7 +91,8 @@ func TestCrashAndRestore(t *testing.T) {
 		if strings.Contains(out, "CHECK MANUALLY:") {
 			t.Errorf("restore %v:\n%s", args, out)
 		}
-		_, c = start(t, seqdserver.Options{DataDir: restored})
+		s, c = start(t, seqdserver.Options{DataDir: restored})
+		sqltest.EndHold(t, s.DSN())
 		o.everyWay(c)
 		o.ahead = time.Second // By default, a restore allows for the reserved second.
 	}
