@@ -185,7 +185,8 @@ func traceQuery(ctx context.Context, conn *pgclient.Conn, sql pgsql.Text, width 
 const columnsSQL = "SELECT nspname, relname, attname, c.oid, typcategory = 'S', typcategory = 'N', " +
 	"pg_stat_get_tuples_deleted(c.oid), relkind = 'm',\n" +
 	"  EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) " +
-	"AND EXISTS (SELECT FROM pg_subscription WHERE subenabled),\n" +
+	"AND EXISTS (SELECT FROM pg_subscription JOIN pg_database d ON d.oid = subdbid " +
+	"WHERE subenabled AND datname = current_database()),\n" +
 	"  atttypid, atttypmod\n" +
 	"FROM unnest($1::text[]::name[], $2::text[]::name[], $3::text[]::name[]) u (s, t, a) " +
 	"JOIN pg_namespace n ON nspname = u.s\n" +
@@ -238,7 +239,8 @@ func (e *evidence) warnAboutColumn(c *column, isView, isReplica bool) {
 	case isView:
 		e.doubt("%s is in a materialized view, which may lack the latest IDs. Read its tables instead", c)
 	case isReplica && !e.run.Check:
-		e.doubt("%s is filled by a subscription, and may lack the latest IDs. Read the publisher too", c)
+		e.doubt("%s is filled by a subscription, and may lack the latest IDs. "+
+			"Read the publisher instead, unless the table also has IDs of its own", c)
 	}
 }
 
