@@ -340,7 +340,8 @@ func TestForeignTable(t *testing.T) {
 
 	remote := tooltest.InPostgres(t, withGap)
 	linked := situation{
-		seqd: gapless + "SELECT nextval('s', 'x', 'p')", shop: linkTo(remote), call: "nextval('s', 'x', 'w')", want: 2,
+		seqd: gapless + "INSERT INTO sequence_requests VALUES ('s', 'x', 'p', 1)",
+		shop: linkTo(remote), call: "nextval('s', 'x', 'w')", want: 2,
 	}
 
 	foreign, noGap := linked, linked

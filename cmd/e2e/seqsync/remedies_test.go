@@ -273,6 +273,7 @@ func TestRemediesForLostKeys(t *testing.T) {
 	next := tooltest.InSeqd(t, keysSchema)
 	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
 	announced := tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'")
+	announced.Exec("SET check_function_bodies = off; SELECT setval('invoices', 1)") // A dump that lacks the keys.
 	wantAdvice(shop, announced, "Load its keys if it has any, resume it")
 	wantAdvice(ids, next, "correct them, and resume the sequence")
 	ids.Exec("SELECT seqd.resume('invoices', skip => 10)")

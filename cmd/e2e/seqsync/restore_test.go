@@ -44,8 +44,8 @@ CREATE TABLE idle (id bigserial PRIMARY KEY)`)
 	ids := restoredSeqd(t, "CREATE SEQUENCE orders_id_seq; CREATE SEQUENCE idle_id_seq")
 
 	tooltest.WantLine(t, tooltest.Sync(shop, ids, 0), "stay held", "seqd.resume", "hint", "seqd.end_hold")
-	tooltest.WantLine(t, tooltest.Sync(ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2),
-		"held on the source")
+	tooltest.WantLine(t, tooltest.Sync(ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2,
+		"--only", "orders_id_seq"), "held on the source")
 
 	ids.Exec("SELECT seqd.resume('orders_id_seq')")
 	rejection, ok := errors.AsType[*pgconn.PgError](ids.TryExec("SELECT seqd.resume('idle_id_seq')"))
