@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 // keysStatements returns the statements in the SQL blocks of a section of docs/keys.md.
@@ -33,7 +34,10 @@ databases: {shop: %q}
 sequences:
   invoices: {keys: gapless, queries: {shop: "SELECT number_key, id, number FROM documents"}, queries-without-key: none}
 `, ids, shop), 0o600))
-	seqdserver.RunForTest(t, "advance", file, "--resume")
+
+	// Only the operator knows that no archived document has the first number of the lost key.
+	tooltest.WantLine(t, tooltest.Seqd(t, 1, "advance", file, "--resume"), `key "lost"`, "before the oldest document")
+	sqltest.EndHold(t, ids)
 }
 
 // TestGaplessNumbersAfterRestore restores a backup, rebuilds the numbers, and retries every request.
