@@ -8,7 +8,8 @@
 #   docker compose down --volumes
 #
 # The nodes wait, and are not healthy, until seqd init has created the cluster. Run it only once, by hand. A service
-# that ran it would create a new cluster after a loss of the volumes, which repeats IDs.
+# that ran it would create a new cluster after a loss of the volumes, which repeats IDs. To restore a backup instead,
+# see docs/containers.md#restoring.
 
 name: seqd
 
