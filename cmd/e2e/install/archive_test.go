@@ -1,7 +1,6 @@
 package install
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -23,8 +22,8 @@ const archivePage = "docs/archive.md"
 var restoreHint = regexp.MustCompile(`--from-archive (\w{26})`)
 
 // serveArchive starts a PostgreSQL behind a listener, and prepares it as the manual says. Like a managed service, it
-// requires TLS. The result is the file with its CA's certificate.
-func serveArchive(t *testing.T, l net.Listener) (ca string) {
+// requires TLS. It returns the file with its CA's certificate, and a superuser's connection string for the archive.
+func serveArchive(t *testing.T, l net.Listener) (ca, dsn string) {
 	dir := t.TempDir()
 	host, _, err := net.SplitHostPort(l.Addr().String())
 	must.OK(t, err)
@@ -49,7 +48,7 @@ func serveArchive(t *testing.T, l net.Listener) (ca string) {
 
 	netlab.Forward(t, l, pg.Addr())
 
-	return filepath.Join(dir, "ca.pem")
+	return filepath.Join(dir, "ca.pem"), pg.DSN("seqd")
 }
 
 // archiveLifecycle attaches a service to an archive, restores it twice, rehearses and detaches.
@@ -64,26 +63,13 @@ func archiveLifecycle(s *site) {
 	s.follow(archivePage, "Attaching")
 	s.follow(archivePage, "Attaching") // The commands are safe to repeat.
 
-	used := ""
 	for restores := 1; restores <= 2; restores++ {
 		if db1.init != 0 {
 			s.output(db1, "sudo systemctl reset-failed seqd") // systemd permits only five starts in ten seconds.
 		}
 
-		steps := section(t, "docs/backup-and-recovery.md", "Restoring the archive")
-		s.play(steps[:3])
-
-		s.await(func() error {
-			hints := restoreHint.FindAllStringSubmatch(s.logs(), -1)
-			if hints == nil || hints[len(hints)-1][1] == used {
-				return errors.New("the server log has no new ID to restore")
-			}
-			used = hints[len(hints)-1][1]
-			return nil
-		})
-
-		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], " ID", " "+used, 1)
-		s.play(steps[3:])
+		s.follow(recoveryPage, "Emptying the nodes")
+		s.restoreArchive()
 
 		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`,
 			restores)
@@ -95,4 +81,19 @@ func archiveLifecycle(s *site) {
 	s.follow(archivePage, "Rehearsing")
 	s.follow(archivePage, "Detaching and moving")
 	s.serviceOwnsItsFiles()
+}
+
+// restoreArchive restores the archive whose ID the waiting service of db1 shows.
+func (s *site) restoreArchive() {
+	steps := section(s.t, recoveryPage, "Restoring the archive")
+	s.play(steps[:1])
+
+	out, _ := s.nodes[0].typed("", steps[0].Commands[0]).CombinedOutput() // It fails while the service waits.
+	hint := restoreHint.FindSubmatch(out)
+	if hint == nil {
+		s.t.Fatalf("the service shows no ID to restore:\n%s", out)
+	}
+
+	steps[1].Commands[0] = strings.Replace(steps[1].Commands[0], " ID", " "+string(hint[1]), 1)
+	s.play(steps[1:])
 }

@@ -9,12 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
-	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
@@ -28,7 +25,7 @@ func TestImage(t *testing.T) {
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i.forTests) })
 	t.Run("init beside", func(t *testing.T) { testInitBeside(t, i) })
 	t.Run("init before", func(t *testing.T) { testInitBefore(t, i) })
-	t.Run("restore and move", func(t *testing.T) { testRestoreAndMove(t, i) })
+	t.Run("restore and move", func(t *testing.T) { testRestoreAndMove(t, i, lab) })
 	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
 	t.Run("test flags", func(t *testing.T) { testFlagsForTests(t, i, lab) })
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
@@ -196,22 +193,26 @@ func testInitBefore(t *testing.T, i *image) {
 }
 
 // testRestoreAndMove runs the manual's commands that restore a backup in a container, and that confirm a move.
-func testRestoreAndMove(t *testing.T, i *image) {
+func testRestoreAndMove(t *testing.T, i *image, lab *netlab.Lab) {
 	const dir = "/var/lib/seqd"
-	blocks := manual.Blocks(manual.Section(t, "docs/containers.md", "Restoring and moving a volume"))
-	_, restore, _ := strings.Cut(blocks[0].Commands[0], "docker exec -i seqd ")
-	_, confirm, _ := strings.Cut(blocks[1].Commands[0], "localhost/seqd ")
+	move := manual.Blocks(manual.Section(t, containersPage, "Moving a volume"))
+	_, confirm, _ := strings.Cut(move[0].Commands[0], "localhost/seqd ")
 
 	env := []string{"POSTGRES_PASSWORD=secret"}
-	backups := i.volume(t, "/tmp")
-	c := i.forTests.create(t, ownNetwork, env, backups).start().awaitLog(postgresReady, 2)
-	c.expect(0, "", "seqd", "backup", "/tmp/seqd.backup")
+	c := i.forTests.create(t, lab.Prefix(0), env).start().awaitLog(postgresReady, 2)
+	app, sh := openShop(t, lab, "postgresql://postgres:secret@"+lab.Addr(0)+":5432/postgres", "5432")
+	sh.expect(c, 0, "docker exec -i seqd seqd backup - >seqd.backup")
+	app.use()
 	c.stop()
 
 	volume := i.volume(t, dir)
-	c = i.create(t, ownNetwork, env, backups, volume).start().awaitEmpty(dir)
-	c.expect(0, "starts on hold", "sh", "-c", "cd /tmp; "+restore)
-	c.awaitLog(postgresReady, 2).stop()
+	c = i.create(t, lab.Prefix(0), env, volume).start().awaitEmpty(dir)
+	for _, line := range restoreCommands(t)[0].Commands {
+		sh.expect(c, 0, line)
+	}
+
+	app.use()
+	c.stop()
 
 	moved := mount{filepath.Join(t.TempDir(), "moved"), dir}
 	must.OK(t, exec.Command("cp", "-a", volume.from, moved.from).Run())
@@ -235,70 +236,4 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 	// The cluster port moves to 6100.
 	c.start("--listen", "127.0.0.1:6000").awaitLog("ready:", 1).await(c.healthy).stop()
 	c.expect(1, "no response", i.Healthcheck.Test[1:]...)
-}
-
-// testCompose runs the services of the Compose file, with the addresses of namespaces in place of their names.
-func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
-	text, err := os.ReadFile(filepath.Join(repository(t), "examples/compose/compose.yaml"))
-	must.OK(t, err)
-
-	var file struct {
-		Services map[string]struct {
-			Command, Volumes []string
-			Environment      map[string]string
-		}
-	}
-
-	addresses := strings.NewReplacer("seqd1", lab.Addr(0), "seqd2", lab.Addr(1), "seqd3", lab.Addr(2))
-	must.OK(t, yaml.Unmarshal([]byte(addresses.Replace(string(text))), &file))
-	volumes := map[string]string{}
-
-	start := func(name string, network []string) *container {
-		service := file.Services[name]
-		var mounts []mount
-		for _, v := range service.Volumes {
-			f := strings.Split(v, ":")
-			if volumes[f[0]] == "" {
-				volumes[f[0]] = i.volume(t, f[1]).from
-			}
-			mounts = append(mounts, mount{volumes[f[0]], f[1]})
-		}
-
-		var env []string
-		for name, value := range service.Environment {
-			env = append(env, name+"="+os.Expand(value, func(string) string { return "secret" }))
-		}
-
-		return i.create(t, network, env, mounts...).start(service.Command...)
-	}
-
-	if p := start("certificates", ownNetwork).process; p.Wait(seqdserver.StopTimeout) != nil || p.ExitCode() != 0 {
-		t.Fatal(p.Tail())
-	}
-
-	var nodes []*container
-	for n := range 3 {
-		nodes = append(nodes, start(lab.Addr(n), lab.Prefix(n)))
-	}
-
-	for _, c := range nodes {
-		c.awaitEmpty("/var/lib/seqd")
-	}
-
-	nodes[0].expect(0, "created cluster", "seqd", "init")
-	for _, c := range nodes {
-		c.awaitLog("ready:", 1).await(c.healthy)
-	}
-
-	url := fmt.Sprintf("postgresql://postgres:secret@%s:5433,%s:5433,%s:5433/ids",
-		lab.Addr(0), lab.Addr(1), lab.Addr(2))
-	expectQuery(t, url, "create sequence orders; select nextval('orders')", "value 1")
-
-	nodes[0].await(func() bool {
-		status, _ := nodes[0].command(imageUser, "seqd", "cluster", "status").Output()
-		return strings.Count(string(status), " voter") == 2
-	})
-
-	must.OK(t, end(nodes[0].process, syscall.SIGKILL))
-	expectQuery(t, url, "select nextval('orders') > 1", "value t")
 }

@@ -17,7 +17,7 @@ import (
 func testArchiveTLS(t *testing.T, i *image, lab *netlab.Lab) {
 	l, err := net.Listen("tcp", lab.ClientAddr()+":0")
 	must.OK(t, err)
-	ca := serveArchive(t, l)
+	ca, _ := serveArchive(t, l)
 	url := "postgres://seqd:secret@" + l.Addr().String() + "/seqd?"
 
 	mounts := []mount{i.volume(t, "/var/lib/seqd"), {ca, "/etc/provider.pem"}}

@@ -38,6 +38,7 @@ func TestDebianPackage(t *testing.T) {
 		"growth":  growth,
 		"cluster": clusterLifecycle,
 		"archive": archiveLifecycle,
+		"loss":    lossOfAllDisks,
 		"afresh":  startAfresh,
 		"upgrade": func(s *site) { upgradeService(s, "0.8.0") },
 
@@ -67,7 +68,9 @@ func growth(s *site) {
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
 	s.follow("docs/backup.md", "Taking a backup")
-	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
+	s.play(section(t, recoveryPage, "Emptying the nodes")[:1]) // A restore also works before the service starts.
+	s.output(db1, section(t, recoveryPage, "Restoring a backup")[0].Commands[0])
+	s.enter(db1, "sudo systemctl start seqd")
 	s.endHold()
 	c.nextvalAt(1)
 
@@ -149,15 +152,15 @@ func clusterLifecycle(s *site) {
 
 	c.nextvalAt(1, 2, 3)
 
-	s.follow("docs/backup-and-recovery.md", "Replacing a node that lost its data")
+	s.follow(recoveryPage, "Replacing a node that lost its data")
 	s.awaitCluster(db1)
 	c.nextvalAt(3)
 
 	s.follow("docs/backup.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
-	s.follow("docs/backup-and-recovery.md", "1. Stop the old cluster and its clients")
-	s.skipRestore()
-	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
+	s.follow(recoveryPage, "Emptying the nodes")
+	s.follow(recoveryPage, stepOne)
+	s.follow(recoveryPage, "Restoring a backup")
 	s.awaitCluster(db1)
 	s.endHold()
 	c.nextvalAt(1, 2, 3)
@@ -169,7 +172,7 @@ func clusterLifecycle(s *site) {
 		s.provide(n)
 	}
 
-	s.follow("docs/backup-and-recovery.md", "Recovering from loss of quorum")
+	s.follow(recoveryPage, "Recovering from loss of quorum")
 	s.awaitCluster(db1)
 	s.endHold()
 	c.nextvalAt(1, 2, 3)
@@ -179,16 +182,6 @@ func clusterLifecycle(s *site) {
 // waitingHealth is the output of seqd health for a service without data.
 const waitingHealth = "unavailable: the data directory /var/lib/seqd is empty…\n"
 
-// skipRestore follows "Restoring a backup" without its second block, which restores. No cluster may start.
-func (s *site) skipRestore() {
-	steps := section(s.t, "docs/backup-and-recovery.md", "Restoring a backup")
-	s.play(slices.Delete(steps, 1, 2))
-
-	for _, h := range s.nodes {
-		s.expect(h, "sudo seqd health", waitingHealth)
-	}
-}
-
 // startAfresh loses all data twice. It restores a backup beside the waiting service, and then creates a new cluster.
 func startAfresh(s *site) {
 	s.provide(1)
@@ -196,8 +189,9 @@ func startAfresh(s *site) {
 	s.follow("docs/install.md", "Running as a service")
 	s.follow("docs/backup.md", "Taking a backup")
 
-	s.skipRestore()
-	s.play(section(s.t, "docs/backup-and-recovery.md", "Restoring a backup")[1:2])
+	s.follow(recoveryPage, "Emptying the nodes")
+	s.follow(recoveryPage, stepOne)
+	s.follow(recoveryPage, "Restoring a backup")
 	s.endHold()
 
 	s.enter(db1, "sudo systemctl stop seqd")
@@ -210,7 +204,7 @@ func startAfresh(s *site) {
 	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`)
 }
 
-// endHold takes the last step of the restore procedure.
+// endHold takes the last step of the restore procedure by hand.
 func (s *site) endHold() {
 	const command = `psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.advance('orders', 10) > 10, seqd.resume('orders'), seqd.end_hold()"`
 	if out := s.output(s.nodes[0], command); strings.TrimSpace(out) != "t|t|t" {

@@ -12,7 +12,6 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestPodsWaitAfterLoss loses volumes. With the manifest as it is shipped, the pods must never create a cluster.
@@ -20,6 +19,7 @@ func TestPodsWaitAfterLoss(t *testing.T) {
 	k := newKubernetes(t)
 	create := k.code("Installing", 4)
 	k.refuse(create)
+	app := k.openShop("")
 	k.follow(k.code("Getting a backup file", 0))
 	k.nextvalAfter(0)
 
@@ -36,29 +36,27 @@ func TestPodsWaitAfterLoss(t *testing.T) {
 		must.OK(t, exec.Command("sh", "-ec", move, k.volume(fmt.Sprint("data-seqd-", i))).Run())
 	}
 
-	k.follow(k.code(stepOne, 0) + k.code("Moving the volumes", 0))
+	k.follow(k.code(stopping, 0) + k.code("Moving the volumes", 0))
 	k.nextvalAfter(2)
 
 	t.Log("Lose all volumes")
-	k.stopAll()
-	for i := range 3 {
-		must.OK(t, os.RemoveAll(k.volume(fmt.Sprint("data-seqd-", i))))
-	}
+	app.use()
+	app.finishJobs()
+	k.afterLoss(func() {
+		k.follow(k.code("Restoring a backup", 0))
+		out, _ := k.enter(k.code(advancing, 1))
+		statement, command := app.nextSteps(out)
 
-	k.startAll()
-	container := k.set.Spec.Template.Spec.Containers[0]
-	for name := range k.running {
-		sqltest.Eventually(t, name+" waits", func() bool {
-			out, _ := k.enter("kubectl exec " + name + " -- seqd health")
-			return strings.Contains(out, "/var/lib/seqd/data is empty")
-		})
-
-		if k.ready(name) || !k.passes(name, container.StartupProbe) || !k.passes(name, container.LivenessProbe) {
-			t.Fatalf("Kubernetes would restart %s, or send it clients", name)
+		endHold := k.code(advancing, 3)
+		if !strings.Contains(endHold, strings.TrimSuffix(command, ";")) {
+			t.Errorf("seqd advance ends with %q, but the page has %q", command, endHold)
 		}
-	}
 
-	k.expectHold(k.code("Restoring a backup", 0))
+		k.refuse(endHold)
+		k.write("resume.sql", statement)
+		k.follow(k.code(advancing, 2) + endHold)
+	})
+	app.use()
 }
 
 // TestNoFileCreatesACluster checks that no example for containers runs seqd init, or uses the image that does.

@@ -204,7 +204,7 @@ func (s *site) expect(h *host, line, shown string) {
 
 	s.await(func() error {
 		out, err := h.typed("", line).CombinedOutput()
-		if err != nil && !strings.Contains(shown, "unavailable:") {
+		if err != nil && !strings.HasPrefix(shown, "unavailable:") && !strings.HasPrefix(shown, "degraded:") {
 			return fmt.Errorf("%s: %w\n%s", line, err, out)
 		}
 		return check(string(out))
