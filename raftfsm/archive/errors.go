@@ -112,16 +112,16 @@ func (f *Founder) errUsed(v view, tip candidate, d hold.Decision) error {
 	newer, hasNewer := v.newerThan(tip)
 	switch {
 	case hasNewer:
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
+		e.Hint += fmt.Sprintf("A restore of this archive will start on hold, because %s. "+
 			"To avoid that, make %s the primary first. ", d.Reason, newer.Server)
 	case v.decide(tip, true).Hold:
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. ", d.Reason)
+		e.Hint += fmt.Sprintf("A restore of this archive will start on hold, because %s. ", d.Reason)
 	case !d.Proven:
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
+		e.Hint += fmt.Sprintf("A restore of this archive will start on hold, because %s. "+
 			"If you know that %s has every commit up to the loss of the cluster, add --complete. ",
 			d.Reason, tip.Server)
 	default:
-		e.Hint += "The new cluster will be on hold only if the lost one was. " +
+		e.Hint += "A restore of this archive will be on hold only if the lost cluster was. " +
 			"If the last write was before the loss, the archive is outdated, so do not restore it. "
 	}
 
