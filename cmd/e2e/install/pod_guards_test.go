@@ -36,7 +36,7 @@ func TestPodsWaitAfterLoss(t *testing.T) {
 		must.OK(t, exec.Command("sh", "-ec", move, k.volume(fmt.Sprint("data-seqd-", i))).Run())
 	}
 
-	k.follow(k.code(stopping, 0) + k.code("Moving the volumes", 0))
+	k.follow(k.code(recovering, 0) + k.code("Moving the volumes", 0))
 	k.nextvalAfter(2)
 
 	t.Log("Lose all volumes")

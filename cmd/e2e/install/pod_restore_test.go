@@ -17,9 +17,9 @@ import (
 
 // These are headings of the manual's page for Kubernetes.
 const (
-	stopping  = "Stopping the old cluster"
-	emptying  = "Emptying the volumes"
-	advancing = "Advancing and resuming the sequences"
+	recovering = "Recovering with old volumes"
+	emptying   = "Emptying the volumes"
+	advancing  = "Advancing and resuming the sequences"
 )
 
 // code returns a code block of a section of the manual's page for Kubernetes. The first block has the index 0.
@@ -55,7 +55,7 @@ func (k *kubernetes) refuse(script string) {
 func (k *kubernetes) stopOldCluster(prematureStart string) {
 	k.t.Helper()
 
-	k.follow(k.code(stopping, 0))
+	k.follow(k.code(recovering, 0))
 	before := k.directories("data.*")
 	if out, ok := k.enter(prematureStart); ok || len(k.running) > 0 || k.directories("data.*") != before {
 		k.t.Fatalf("the data was moved aside, or the servers have started:\n%s", out)
@@ -96,7 +96,7 @@ func (k *kubernetes) openShop(entries string) *shop {
 	must.OK(k.t, err)
 
 	app := newShop(k.t, l, func(sql string) string { return k.sql("seqd-1", sql) })
-	k.write("ids.yaml", app.file(manual.Section(k.t, kubernetesPage, advancing), "5433")+entries)
+	k.write("ids.yaml", app.file(manual.Section(k.t, kubernetesPage, "Restoring"), "5433")+entries)
 	return app
 }
 
