@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -55,8 +54,8 @@ func (c *company) localize(text string) string {
 	const reader = " options=-crole=pg_read_all_data"
 	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.DSN(),
 		"host=pg1 dbname=shop user=watcher", c.eu.DSN()+reader, "host=pg2 dbname=shop user=watcher", c.us.DSN()+reader,
-		"sudo ", "", "seqd health", "seqd health --node "+c.node, "--data-dir /var/lib/seqd ", "",
-		"--hold", "--hold --skip 1 --data-dir data", "/var/backups/seqd", "backup",
+		"sudo ", "", "seqd health", "seqd health --node "+c.node, "/var/lib/seqd", "data --skip 1",
+		"/var/backups/seqd", "backup --data-dir data --skip 1",
 		"/var/lib/prometheus/node-exporter/", "").Replace(text)
 }
 
@@ -181,15 +180,26 @@ func TestRehearsal(t *testing.T) {
 
 	c := newShop(t, manualSequences+manualTickets)
 	c.useShop(3)
+	c.addDocuments("'k'", "s")
 	c.run("seqd backup seqd.backup --node " + c.node)
 
 	stop := c.eu.Write("INSERT INTO tickets SELECT max(number) + 1 FROM tickets; SELECT pg_sleep(0.01)")
 	defer stop()
 
 	restore, start, _ := strings.Cut(blocks[0], "\n")
-	tooltest.WantLine(t, c.run(restore), "leave production running")
+	tooltest.WantLine(t, c.run(restore), "leave production and its archive alone")
 	c.node = ports.AddrForTest(t)
-	c.start(strings.TrimPrefix(strings.TrimSpace(start), "seqd --data-dir "))
+	args := strings.Fields(strings.TrimPrefix(strings.TrimSpace(start), "seqd --data-dir "))
+	resume := strings.ReplaceAll(blocks[2], "-h 127.0.0.1 -p 5433 -U postgres -d ids", `"$IDS"`)
+
+	// Without the copy's flags, the server stands for production during a real restore.
+	c.start(args[0])
+	c.run("set +e", resume, "true")
+	c.wantHold(true)
+	wantSuspended(c.ids, "nextval('orders')")
+	must.OK(t, c.server.Stop())
+
+	c.start(args[0], args[1:]...)
 	c.save("copy.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
 
 	out := c.run("seqd advance copy.yaml --resume || test $? = 2")
@@ -197,7 +207,7 @@ func TestRehearsal(t *testing.T) {
 	tooltest.WantLine(t, out, "has resumed nothing")
 
 	tooltest.WantLine(t, c.run(blocks[1]), "A run would pass all stored IDs, resume the sequences, and end the hold.")
-	c.run(strings.ReplaceAll(blocks[2], "-h 127.0.0.1 -p 5433 -U postgres -d ids", `"$IDS"`))
+	c.run(resume)
 
 	tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
 	c.ids.Exec("SELECT nextval('orders'), nextval('events'), nextval('customer_numbers'), nextval('tickets', 'acme')")
@@ -257,20 +267,20 @@ func TestRenumberADuplicate(t *testing.T) {
 	}
 }
 
+var otherSource = regexp.MustCompile(`--merge|--from-archive|--dry-run`)
+
 // followProcedure runs the procedure with the given command in step 2. TestDebianPackage compares the output of that
 // command, and runs the lines that control the service.
 func (c *company) followProcedure(command string) {
 	t := c.t
-	page := manual.Section(t, restorePage, restoreSection)
 	out := ""
 	for line := range strings.Lines(strings.Join(commandsOf(t, restorePage, restoreSection), "\n")) {
-		if strings.HasPrefix(line, "sudo "+command) && !strings.Contains(line, "--merge") &&
-			!strings.Contains(line, "--from-archive") {
+		if strings.HasPrefix(line, "sudo "+command) && !otherSource.MatchString(line) {
 			out = c.run(c.localize(line))
 		}
 	}
 
-	wantSameSteps(t, page, out)
+	tooltest.WantLine(t, out, transcript.FindStringSubmatch(manual.Section(t, restorePage, restoreSection))[1])
 	c.start("data")
 	c.followChecks("Repeating the lost changes")
 
@@ -288,18 +298,5 @@ func (c *company) followChecks(heading string) {
 			}
 			must.OK(c.t, manual.CheckOutput(command, block.Shown[i], c.run(c.localize(command))))
 		}
-	}
-}
-
-// wantSameSteps checks that a restore or a recovery prints the three steps of the page.
-func wantSameSteps(t *testing.T, page, out string) {
-	t.Helper()
-
-	step := regexp.MustCompile(`(?m)^\d\. [^.\n]*`)
-	titles := func(text string) []string {
-		return step.FindAllString(strings.NewReplacer("### ", "", "\n  ", "\n").Replace(text), -1)
-	}
-	if got, want := titles(out), titles(page); !slices.Equal(got, want) || len(got) != 3 {
-		t.Errorf("the command prints the steps %q, but the page has %q", got, want)
 	}
 }

@@ -27,10 +27,10 @@ type company struct {
 	documents   []*tooltest.Database // The database of each document, by ID.
 }
 
-func (c *company) start(dataDir string) {
+func (c *company) start(dataDir string, flags ...string) {
 	c.server = seqdserver.ForTest(c.t, seqdserver.Options{
 		DataDir: filepath.Join(c.dir, dataDir),
-		Args:    []string{"--cluster-listen", c.node},
+		Args:    append([]string{"--cluster-listen", c.node}, flags...),
 	})
 	c.ids = tooltest.On(c.t, c.server, "postgres")
 }
