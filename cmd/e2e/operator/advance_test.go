@@ -34,6 +34,9 @@ func (s subject) lineage() *lineage { return s.db.lineages[s.kind] }
 // fullName returns the name of a sequence in idsFile.
 func (s subject) fullName() string { return s.db.name + "." + s.kind.sequence() }
 
+// label returns the name of a sequence in the output of seqd advance.
+func (s subject) label() string { return strings.TrimPrefix(s.fullName(), homeDatabase+".") }
+
 // table returns the table in PostgreSQL that stores the IDs of a sequence.
 func (s subject) table() string { return "stored." + s.db.name + "_" + s.kind.name }
 
@@ -92,15 +95,24 @@ func (w *world) entry(about subject) string {
 		keys += "\n    queries-without-key: none"
 	}
 
-	return fmt.Sprintf("  %s:\n    keys: %s\n    queries: {app: '%s'}\n",
-		about.fullName(), keys, fmt.Sprintf(query, about.table()))
+	queries := fmt.Sprintf("{app: '"+query+"'}", about.table())
+	if slices.Contains(w.unstored, about) {
+		queries = "none"
+	}
+
+	return fmt.Sprintf("  %s:\n    keys: %s\n    queries: %s\n", about.fullName(), keys, queries)
 }
 
 // advanceReport is the output of seqd advance --json.
 type advanceReport struct {
-	Results   []struct{ Database, Name, Status, Detail, Error string }
-	Suspended []string
+	Results    []struct{ Database, Name, Status, Detail, Error string }
+	Suspended  []string
+	Statements []struct{ Database, SQL string }
+	Warnings   []string
 }
+
+// oneIfSuspended stands for the exit status that a report's suspended sequences call for.
+const oneIfSuspended = -1
 
 // runAdvance runs seqd advance, and requires an exit status. It first passes each sequence's status to accepts, so that
 // a violation has the script for that sequence.
@@ -119,6 +131,10 @@ func (w *world) runAdvance(
 				w.violation(about, fmt.Sprintf("is %q in seqd advance %s", r.Status, flags[0]), r.Detail+r.Error)
 			}
 		}
+	}
+
+	if exit == oneIfSuspended {
+		exit = min(len(report.Suspended), 1)
 	}
 
 	e, exited := errors.AsType[*exec.ExitError](err)
@@ -149,9 +165,9 @@ func (w *world) checkHealthyCluster() {
 	w.useAll()
 }
 
-// holdAndAdvance follows the restore procedure, in which lose is restoreBackup or recoverNode. The skip and the margin
-// are often too small to prevent a duplicate, so that only the stored IDs do.
-func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *node) {
+// holdAndAdvance follows the restore procedure, with seqd advance. The skip and the margin are often too small
+// to prevent a duplicate, so that only the stored IDs do.
+func (w *world) holdAndAdvance(lose disasterStep) {
 	for _, about := range w.subjects() {
 		if about.kind.shuffled() && !about.lineage().mustServe { // seqd advance rejects a sequence without its secret.
 			w.resume(about, false)
@@ -159,10 +175,7 @@ func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *nod
 	}
 
 	ranges, exact := w.ranges, w.short() || !w.oneIn(4)
-	lose(w.outrun, append(flagsIf(exact, "--skip", "1"), "--hold")...)
-	w.setHeld(true, w.subjects())
-	w.start(w.nodes...)
-	w.useAll()
+	w.beginHold(lose, w.outrun, flagsIf(exact, "--skip", "1")...)
 
 	for _, about := range w.subjects() { // Repeat the lost changes.
 		if n := about.lineage().lastRange; n > ranges {
@@ -182,17 +195,20 @@ func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *nod
 		w.resumeAllBut(pick(w, w.subjects()), flags)
 	}
 
+	w.chooseUnstored()
+	defer func() { w.unstored = nil }()
+
 	w.writeIDsFile(w.subjects())
 	if w.oneIn(3) {
 		w.killAdvance(flags...)
 	}
 
+	w.resumeListed(w.subjects(), flags)
 	w.runAdvance(0, hasNotFailed, flags...)
 	if w.oneIn(3) && !w.short() {
 		w.runAdvance(0, func(_ subject, status string) bool { return status == "ok" }, flags...)
 	}
 
-	w.setHeld(false, w.subjects())
 	w.expectHold("off")
 	w.verify(w.databases...)
 	w.sometimesCrash()
@@ -243,11 +259,11 @@ func (w *world) outrun() {
 	w.useAll()
 }
 
-// setHeld records that sequences are held, or that seqd advance has resumed them.
+// setHeld records that sequences are held, or that they were resumed.
 func (w *world) setHeld(held bool, sequences []subject) {
 	for _, about := range sequences {
 		l := about.lineage()
-		l.mustRemember = l.held && !held && w.isGapless(about)
+		l.mustRemember = (l.held || l.mustRemember) && !held && w.isGapless(about)
 		l.held = held
 		l.mustServe = !held
 	}
@@ -259,11 +275,11 @@ func (w *world) sometimesCrash() {
 	}
 }
 
-// expectHold requires a value of seqd.restored. It asks the leader, because a follower may lag.
+// expectHold requires a value of seqd.on_hold. It asks the leader, because a follower may lag.
 func (w *world) expectHold(want string) {
-	rows, err := w.retry(w.leader(), homeDatabase, "SHOW seqd.restored")
+	rows, err := w.retry(w.leader(), homeDatabase, "SHOW seqd.on_hold")
 	if err != nil || string(rows[0][0]) != want {
-		w.giveUp(subject{}, "seqd.restored is %s instead of %s, error: %v", rows, want, err)
+		w.giveUp(subject{}, "seqd.on_hold is %s instead of %s, error: %v", rows, want, err)
 	}
 }
 
@@ -281,12 +297,13 @@ func (w *world) resumeAllBut(omitted subject, flags []string) {
 	listed := slices.DeleteFunc(w.subjects(), func(s subject) bool { return s == omitted })
 	w.writeIDsFile(listed)
 
-	named := w.runAdvance(1, hasNotFailed, flags...).Suspended
-	if want := strings.TrimPrefix(omitted.fullName(), homeDatabase+"."); !slices.Equal(named, []string{want}) {
-		w.giveUp(omitted, "seqd advance names %q as suspended, instead of %s", named, want)
+	w.resumeListed(listed, flags)
+	report := w.runAdvance(1, hasNotFailed, flags...)
+	if want := omitted.label(); !slices.Equal(report.Suspended, []string{want}) {
+		w.giveUp(omitted, "seqd advance names %q as suspended, instead of %s, and warns %q",
+			report.Suspended, want, report.Warnings)
 	}
 
-	w.setHeld(false, listed)
 	w.sometimesCrash()
 	w.expectHold("on")
 	w.useAll()

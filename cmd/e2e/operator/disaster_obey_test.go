@@ -42,7 +42,7 @@ var rules = []rule{
 		(*disaster).othersServe, (*disaster).replaceCopies},
 	{"replace most copies", isCopy + `.*\n.*\nOtherwise` + linkToTable,
 		(*disaster).lacksQuorum, (*disaster).followTable},
-	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
+	{"advance", `on hold after .*seqd advance ids.yaml --resume`, nil, (*disaster).advance},
 }
 
 const (
@@ -159,22 +159,25 @@ func (d *disaster) stopEverything() {
 	d.app.excused.Store(false)
 }
 
-// startAllBut starts all nodes, and empties all but the given one, which may be nil.
-func (d *disaster) startAllBut(kept *node) {
-	d.loseDisks(d.others(kept)...)
-	d.missing = nil
-	d.startNodes(nil)
-}
-
+// emptyAll is step 1 before a restore. If no node has data, it restarts none.
 func (d *disaster) emptyAll() {
-	d.stopEverything()
-	d.startAllBut(nil)
+	if !d.allAreLost() {
+		d.stopEverything()
+		d.loseDisks(d.nodes...)
+		d.missing = d.nodes
+	}
+
+	d.app.stopped.Store(true)
+	d.app.excused.Store(false)
+	d.boot(d.nodes...)
+	d.awaitEmpty()
 }
 
 func (d *disaster) restoreFromArchive([]string) {
 	d.emptyAll()
 	message := d.awaitReason(pick(d.world, d.nodes), restoreCommand.String())
 	d.mustCommand(subject{}, d.shownRestore(message)...)
+	d.missing = nil
 	d.start(d.nodes...) // Until then, a node that has not joined yet shows the ID of the new cluster.
 }
 
@@ -186,22 +189,48 @@ func (d *disaster) dropTable([]string) {
 	d.detached = false // The nodes create a new archive.
 }
 
-// found runs a command that starts a new history on one node, replaces any archive, and does what the command prints.
-func (d *disaster) found(n *node, words []string) {
+// found runs a command that starts a new history on one node, and returns its output. It adds --detach only if the
+// command asks for that.
+func (d *disaster) found(n *node, words []string) string {
+	words = append(words, "--data-dir", n.name)
+	out, err := d.command(subject{}, words...)
+	if err != nil && strings.Contains(out, "this command with --detach") {
+		out, err = d.command(subject{}, append(words, "--detach")...)
+	}
+	if err != nil {
+		d.giveUp(subject{}, "the operator cannot follow this: %v", err)
+	}
+
+	d.founded, d.missing = true, nil
+	return out
+}
+
+// restoreBesideWaiting restores the backup, and restarts no node afterward.
+func (d *disaster) restoreBesideWaiting() {
+	d.emptyAll()
+	out := d.found(pick(d.world, d.nodes), []string{"seqd", "restore", backupFile})
+
+	switch {
+	case strings.Contains(out, "DROP TABLE seqd_archive;"):
+		d.dropTable(nil)
+	case !strings.Contains(out, acceptsConnections):
+		d.giveUp(subject{}, "the operator cannot follow this:\n%s", out)
+	}
+}
+
+// recoverOn recovers one node, and empties the others. Any old archive is dropped first, or when seqd health says so.
+func (d *disaster) recoverOn(n *node, words []string) {
 	d.stopEverything()
-	if d.archived {
-		words = append(words, "--detach")
+	out := d.found(n, words)
+	if !strings.Contains(out, "any others with empty data directories") {
+		d.giveUp(subject{}, "the operator cannot follow this:\n%s", out)
+	}
+	if strings.Contains(out, "drop the table seqd_archive") && d.oneIn(2) {
 		d.dropTable(nil)
 	}
 
-	out, err := d.command(subject{}, slices.Concat([]string{"seqd"}, words, []string{"--data-dir", n.name})...)
-	if err != nil || !strings.Contains(out, "any others with empty data directories") {
-		d.giveUp(subject{}, "the operator cannot follow this: %v\n%s", err, out)
-		return
-	}
-
-	d.founded = true
-	d.startAllBut(n)
+	d.loseDisks(d.others(n)...)
+	d.boot(d.nodes...)
 }
 
 var suggestedStatement = regexp.MustCompile(`DELETE FROM .*;`)

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +14,7 @@ type situation struct {
 	attached bool // The cluster has an archive, and has not been detached.
 	rescued  bool // The backup has saved data at risk.
 	survivor bool // A node has a data directory.
+	mistaken bool // The cluster comes from an outdated archive, and has no hold.
 }
 
 // conditions maps the phrases of the table's first column to whether they are true.
@@ -24,7 +24,7 @@ func (s situation) conditions() map[string]bool {
 	return map[string]bool{
 		"[replicas differ]":                           says("replicas differ"),
 		"`has data that this detached cluster lacks`": says("has data that this detached cluster lacks"),
-		"`add a hold`":                                says("add a hold"),
+		"restored an archive without a hold, but":     s.mistaken,
 		"has a usable archive, and is not detached":   s.attached && !says("unusable"),
 		"saved [data at risk]":                        s.rescued && !says("lost commits"),
 		"has [lost commits]":                          says("lost commits"),
@@ -34,7 +34,7 @@ func (s situation) conditions() map[string]bool {
 }
 
 // fromArchive is the command that the table gives for an archive.
-const fromArchive = "seqd restore --from-archive"
+const fromArchive = "seqd restore --from-archive ID"
 
 var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| \[` + "`(.*?)`")
 
@@ -42,7 +42,12 @@ var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| \[` + "`(.*?)`")
 func (s situation) command(t *testing.T) string {
 	t.Helper()
 
-	section := manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure")
+	heading := "Restore procedure" // It begins with the table for the loss of all disks.
+	if s.survivor {
+		heading = "Choosing the source"
+	}
+
+	section := manual.Section(t, "docs/backup-and-recovery.md", heading)
 	for _, row := range tableRow.FindAllStringSubmatch(section, -1) {
 		var understood bool
 		for phrase, applies := range s.conditions() {
@@ -72,22 +77,18 @@ func (d *disaster) followTable([]string) {
 	d.actions = append(d.actions, command)
 
 	command, merges := strings.CutSuffix(command, " --merge")
-	words := strings.Fields(command)[1:]
 
 	switch {
 	case command == fromArchive:
 		d.emptyAll() // The empty nodes then show the whole command.
-	case slices.Contains(words, "restore"):
-		n := pick(d.world, d.nodes)
-		d.stopEverything()
-		d.loseDisks(n) // A node that has waited for data has created its directory.
-		d.found(n, append(words, backupFile, "--node-id", n.name))
+	case command == "seqd restore FILE":
+		d.restoreBesideWaiting()
 	default:
-		n := pick(d.world, remaining)
+		n, words := pick(d.world, remaining), strings.Fields(command)
 		for _, other := range remaining {
 			words = append(words, flagsIf(merges && other != n, "--merge", other.name)...)
 		}
-		d.found(n, append(words, "--yes"))
+		d.recoverOn(n, append(words, "--yes"))
 	}
 }
 
@@ -95,20 +96,22 @@ func (d *disaster) followTable([]string) {
 func TestTableOfSources(t *testing.T) {
 	for want, situations := range map[string][]situation{
 		fromArchive: {
+			{attached: true},
 			{attached: true, survivor: true},
 			{attached: true, survivor: true, rescued: true},
 			{attached: true, survivor: true, messages: "lost commits"},
 		},
-		"seqd cluster recover --hold --merge": {
+		"seqd cluster recover --merge": {
 			{attached: true, survivor: true, messages: "replicas differ"},
 			{survivor: true, rescued: true, messages: "lost commits"},
 		},
-		"seqd cluster recover --hold": {
+		"seqd cluster recover": {
 			{survivor: true},
 			{attached: true, survivor: true, messages: "unusable"},
-			{attached: true, survivor: true, messages: "add a hold"},
+			{attached: true, survivor: true, mistaken: true},
 		},
-		"seqd restore --hold": {
+		"seqd restore FILE": {
+			{},
 			{attached: true, messages: "unusable"},
 			{survivor: true, rescued: true},
 			{survivor: true, messages: "its data as lost"},

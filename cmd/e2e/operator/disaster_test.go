@@ -51,12 +51,12 @@ type plan struct {
 // aimedPlans are the disasters after which an earlier release had no hold, named the wrong command, or served old
 // values. Every run begins with them.
 var aimedPlans = []plan{
-	{"lost-commits", []nodeFault{lags, reverted, reverted}, "", "seqd cluster recover --hold --merge"},
+	{"lost-commits", []nodeFault{lags, reverted, reverted}, "", "seqd cluster recover --merge"},
 	{"site-snapshot", []nodeFault{reverted}, setBackAlone, "restore the archive"},
-	{"hasty-detach", []nodeFault{reverted}, abandoned, "seqd cluster recover --hold"},
+	{"hasty-detach", []nodeFault{reverted}, abandoned, "seqd cluster recover"},
 	{"lost-quorum", []nodeFault{keepsRunning, lost, lost}, undisturbed, fromArchive},
-	{"empty-disks", []nodeFault{wiped, wiped, wiped}, "", "seqd restore --hold"},
-	{"file-backup", []nodeFault{copied}, "", "seqd cluster recover --hold"},
+	{"empty-disks", []nodeFault{wiped, wiped, wiped}, "", "seqd restore FILE"},
+	{"file-backup", []nodeFault{copied}, "", "seqd cluster recover"},
 }
 
 func (w *world) randomPlan() plan {

@@ -22,8 +22,10 @@
 // of its data. A sequence that is undisturbed, completely restored or resumed must serve. The test also fails if a
 // step never ran or a kind of sequence never served.
 //
-// During a hold, no sequence may serve until seqd advance has resumed it. With --check, that command must report no
-// sequence of a healthy cluster, and must report the keys that a restore has lost.
+// During a hold, no sequence may serve until seqd advance or the operator has resumed it, not even after the manual's
+// statements for a test copy. That command must doubt the sequences of which it reads no ID, and no other without a
+// cause. The operator then runs the statements that it prints. With --check, it must report no sequence of a healthy
+// cluster, and must report the keys that a restore has lost. Nodes that wait during a restore are not restarted.
 //
 // # Mistakes
 //
@@ -81,6 +83,7 @@
 //	steps_*test.go       the list of steps, and the steps by subject
 //	repair_test.go       seqd sync and seqd.resume
 //	advance_test.go      seqd advance and its file
+//	doubts_test.go       the statements that seqd advance prints
 //	archive_test.go      attaching, outages of PostgreSQL, and the restore procedure
 //	endpoint_test.go     HAProxy and PgBouncer in front of the archive
 //	load_test.go         concurrent clients, and counters without gaps

@@ -29,7 +29,7 @@ type lineage struct {
 
 	// mustServe is false while the sequence may lack a part of its data, so that an error is the right answer.
 	mustServe bool
-	// held is true from a restore with --hold until the sequence is resumed. Any ID is then a violation.
+	// held is true from a restore or a recovery until the sequence is resumed. Any ID is then a violation.
 	held bool
 	// spoiled is true after a violation. The lineage and its copies are then no longer checked, because every later
 	// step would report the same fault again.

@@ -31,16 +31,20 @@ func (w *world) resume(about subject, bySkip bool) {
 	highest := l.highest()
 	function := "seqd.resume"
 	skip := ""
-	if about.kind.keyed && w.oneIn(4) {
+	if about.kind.keyed && w.oneIn(4) && !l.held {
 		function = "seqd.resume_keys"
 	}
 
 	switch {
 	case about.kind.shuffled():
 		w.moveToNewRange(about)
+		if l.held { // A RESTART can also move a sequence back, so it is no evidence.
+			skip = ", skip => 0"
+		}
+	case len(highest) == 0:
+		skip = ", skip => 0"
 	case !about.kind.keyed:
 		w.advance(about)
-	case len(highest) == 0:
 	case bySkip: // A key has not used more values than its highest one.
 		skip = fmt.Sprint(", skip => ", slices.Max(slices.Collect(maps.Values(highest))))
 		l.hasKeyOffset = true
@@ -53,33 +57,13 @@ func (w *world) resume(about subject, bySkip bool) {
 	}
 
 	w.exec(about, fmt.Sprintf("SELECT %s('%s'%s)", function, sequence, skip))
-	l.mustServe = true
+	l.mustServe, l.held = true, false
 }
 
-// advanceShuffled calls nextval until a restored shuffled sequence is past the IDs of the current step.
-func (w *world) advanceShuffled(about subject) {
-	var recent []string
-	for i, step := range about.db.lineages[about.kind].received {
-		if int(step) == w.number {
-			recent = append(recent, fmt.Sprint(i.value))
-		}
-	}
-
-	if len(recent) == 0 {
-		return
-	}
-
-	sequence := about.kind.sequence()
-	rows, err := w.retry(w.runningNode(), about.db.name, fmt.Sprintf(
-		"SELECT max(seqd.position_of('%s', v)) FROM unnest('{%s}'::bigint[]) v", sequence, strings.Join(recent, ",")))
-	if err == nil {
-		err = w.try(about, fmt.Sprintf(
-			"SELECT count(nextval('%s')) FROM generate_series((SELECT last_value FROM %[1]s), %s)",
-			sequence, rows[0][0]))
-	}
-	if err != nil { // The sequence is exhausted, has lost its label, or had moved to a range that the backup lacks.
-		w.moveToNewRange(about)
-	}
+// resumeAsItIs states that a sequence is past its lineage.
+func (w *world) resumeAsItIs(about subject) {
+	w.exec(about, fmt.Sprintf("SELECT seqd.resume('%s', skip => 0)", about.kind.sequence()))
+	about.lineage().mustServe, about.lineage().held = true, false
 }
 
 // advance moves a sequence past the highest ID of its lineage.
@@ -89,8 +73,8 @@ func (w *world) advance(about subject) {
 	}
 }
 
-// advanceOthers does what the manual asks for the sequences that seqd sync does not support, except for keys. It
-// returns the kinds that are left to the command.
+// advanceOthers advances the time-ordered sequences, which seqd sync does not support. It returns the kinds that are
+// left to the command.
 func (w *world) advanceOthers(db *database) (left []*kind) {
 	rows, err := w.retry(w.runningNode(), db.name, "SELECT objname FROM pg_seclabels WHERE label LIKE '%values=time%'")
 	must.OK(w.t, err)
@@ -98,8 +82,6 @@ func (w *world) advanceOthers(db *database) (left []*kind) {
 	for _, k := range db.kinds() {
 		isListed := func(row [][]byte) bool { return string(row[0]) == k.sequence() }
 		switch {
-		case k.shuffled() && db.lineages[k].mustServe:
-			w.advanceShuffled(subject{db, k})
 		case !k.simple():
 		case slices.ContainsFunc(rows, isListed): // Other steps change which sequences are time-ordered.
 			w.advance(subject{db, k})
@@ -111,27 +93,22 @@ func (w *world) advanceOthers(db *database) (left []*kind) {
 	return left
 }
 
-// sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0.
+// sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0. It
+// returns the kinds that the command has handled.
 //
 // Sometimes a column has lost the sequence by which seqd sync finds it, as happens when an application moves to seqd.
 // If the command then fails, the operator creates that sequence and runs the command again.
-func (w *world) sync(db *database) {
+func (w *world) sync(db *database) []*kind {
 	simple := w.advanceOthers(db)
 	if len(simple) == 0 {
-		return
+		return nil
 	}
 
-	var except, resume []string
+	var except []string
 	for _, k := range db.kinds() {
-		if slices.Contains(simple, k) {
-			resume = append(resume, fmt.Sprintf("seqd.resume_keys('%s')", k.sequence()))
-		} else {
-			except = append(except, "--except", k.sequence())
-		}
+		except = append(except, flagsIf(!slices.Contains(simple, k), "--except", k.sequence())...)
 	}
 
-	// A restore suspends the keys of every sequence, even if it has none, and seqd sync reports that.
-	w.exec(subject{db: db}, "SELECT "+strings.Join(resume, ", "))
 	w.inPostgres(subject{db: db}, "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app")
 
 	link := func(k *kind) {
@@ -164,6 +141,8 @@ func (w *world) sync(db *database) {
 	if err != nil {
 		w.giveUp(subject{db: db}, "%v", err)
 	}
+
+	return simple
 }
 
 // store creates a table in PostgreSQL that holds the IDs of a lineage.

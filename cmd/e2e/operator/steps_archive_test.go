@@ -323,12 +323,22 @@ func (w *world) rehearse() {
 	swap()
 	defer swap()
 
-	w.launch(n, "--cluster-listen", "off")
+	w.launch(n, "--cluster-listen", "off", "--set", "test.copy=on")
 	w.mustBecomeReady(n)
-	for k, l := range staging.lineages { // Like any backup file, this one may be outdated.
-		l.mustServe = !k.keyed
+	for _, l := range staging.lineages {
+		l.held, l.mustServe = true, false
 	}
+	w.use(staging)
 
+	statements := w.testCopyStatements()
+	for _, db := range append([]*database{{name: "postgres"}}, w.databases...) {
+		w.exec(subject{db: db}, statements[0])
+	}
+	w.exec(subject{db: staging}, statements[1])
+
+	for _, l := range staging.lineages {
+		l.held, l.mustServe = false, true
+	}
 	w.use(staging)
 	w.loseDisks(n)
 }

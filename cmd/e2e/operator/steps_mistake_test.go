@@ -42,12 +42,12 @@ func (w *world) emptyNodeWithoutJoin() {
 	w.use(w.databases...)
 }
 
-// skipRestore starts the nodes before it has restored the backup, and then restores it beside one of them.
-func (w *world) skipRestore(meanwhile func(), flags ...string) *node {
+// skipRestore lets the application call the empty nodes for some time, before it restores the backup.
+func (w *world) skipRestore(meanwhile func(), flags ...string) {
 	w.takeBackup()
 	meanwhile()
 	w.startWithoutData()
-	return w.restoreFile(flags)
+	w.restoreFile(flags)
 }
 
 // forgetArchive starts empty nodes that lack the archive's settings.
@@ -143,7 +143,7 @@ func (w *world) initInsteadOfRejoin() {
 }
 
 // initWithoutQuorum loses two nodes, and runs seqd init on one of them. The operator then recovers the third.
-func (w *world) initWithoutQuorum(meanwhile func(), flags ...string) *node {
+func (w *world) initWithoutQuorum(meanwhile func(), flags ...string) {
 	survivor := w.currentNode()
 	lost := w.others(survivor)
 	w.kill(survivor)
@@ -165,13 +165,13 @@ func (w *world) initWithoutQuorum(meanwhile func(), flags ...string) *node {
 	}
 
 	w.expectWaiting("another cluster|it was called by|waiting for the nodes in --join|"+isEmpty, lost...)
-	return w.recoverFrom(survivor, flags)
+	w.recoverFrom(survivor, flags)
 }
 
 // initAllAndRestore loses all disks, and runs seqd init on every node, as a start script would. The operator then
 // restores the backup.
-func (w *world) initAllAndRestore(meanwhile func(), flags ...string) *node {
-	return w.restoreBackup(func() {
+func (w *world) initAllAndRestore(meanwhile func(), flags ...string) {
+	w.restoreBackup(func() {
 		meanwhile()
 		w.loseDisks(w.nodes...)
 		for _, n := range w.nodes {
@@ -224,10 +224,10 @@ func (w *world) startCopy() {
 }
 
 // recoverCopy puts file backups back on all nodes. The operator then recovers one of them.
-func (w *world) recoverCopy(meanwhile func(), flags ...string) *node {
+func (w *world) recoverCopy(meanwhile func(), flags ...string) {
 	n := w.currentNode()
 	w.startCopies(meanwhile)
-	return w.recoverFrom(n, flags)
+	w.recoverFrom(n, flags)
 }
 
 func (w *world) revertAllToCopies() { w.startCopies(w.writeArchive) }

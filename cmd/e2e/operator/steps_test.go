@@ -44,9 +44,9 @@ var steps = []step{
 	{name: "alter-rollback", take: (*world).rollBackAlter},
 
 	{name: "sync", take: (*world).syncRunningCluster},
-	{name: "restore", take: (*world).restore},
+	{name: "restore", take: func(w *world) { w.advanceByHand(w.restoreBackup) }},
 	{name: "restore-sync", take: (*world).restoreAndSync},
-	{name: "recover", take: (*world).recoverAndSync},
+	{name: "recover", take: func(w *world) { w.advanceByHand(w.recoverNode) }},
 	{name: "restore-advance", take: func(w *world) { w.holdAndAdvance(w.restoreBackup) }},
 	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) }, optional: true},
 	{name: "advance-check", take: (*world).checkHealthyCluster},

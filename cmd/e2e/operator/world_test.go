@@ -33,8 +33,9 @@ type world struct {
 	sessions map[sessionKey]*pgconn.PgConn
 	// databases begins with the home database. No step loads a dump into it or drops it, so every kind keeps serving.
 	databases []*database
-	names     int // Number of names that newName has returned.
-	ranges    int // Number of ranges that shuffled sequences have used.
+	names     int       // Number of names that newName has returned.
+	unstored  []subject // The sequences for which idsFile says "queries: none".
+	ranges    int       // Number of ranges that shuffled sequences have used.
 }
 
 // maxDatabases limits the memory of a world, and the time that a restore takes.
