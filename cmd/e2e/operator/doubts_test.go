@@ -48,10 +48,27 @@ func (w *world) mayBeDoubted(about subject) bool {
 	return l.spoiled || numbers != int64(len(documents))
 }
 
+var resetRetain = regexp.MustCompile(`^(\S+): .*Otherwise run: (ALTER SEQUENCE .* RESET \(retain\));`)
+
+// removeCauses follows the warnings about an option that an earlier step has set, and reports whether there were any.
+func (w *world) removeCauses(listed []subject, report advanceReport) (removed bool) {
+	for _, warning := range report.Warnings {
+		if match := resetRetain.FindStringSubmatch(warning); match != nil {
+			w.exec(listed[slices.IndexFunc(listed, func(s subject) bool { return s.label() == match[1] })], match[2])
+			removed = true
+		}
+	}
+	return removed
+}
+
 // resumeListed runs seqd advance, checks which of the listed sequences it leaves suspended, and follows the statements
 // that it prints.
 func (w *world) resumeListed(listed []subject, flags []string) {
 	report := w.runAdvance(oneIfSuspended, hasNotFailed, flags...)
+	if w.removeCauses(listed, report) {
+		report = w.runAdvance(oneIfSuspended, hasNotFailed, flags...)
+	}
+
 	for _, about := range listed {
 		isDoubted := slices.Contains(report.Suspended, about.label())
 		if isDoubted != w.mustBeDoubted(about) && !(isDoubted && w.mayBeDoubted(about)) {
