@@ -10,12 +10,12 @@ import (
 
 const backupFile = "backup"
 
-// disasterStep loses the cluster after it has called meanwhile, and runs the command that starts a new history, with the
-// given flags. Some nodes may be down afterward.
+// disasterStep loses the cluster after it has called meanwhile, and runs the command that starts a new history, with
+// the given flags. Some nodes may be down afterward.
 type disasterStep func(meanwhile func(), flags ...string)
 
-// beginHold takes step 2 of the restore procedure. No sequence may serve afterward, even after the statements for a test
-// copy have been pasted by mistake.
+// beginHold takes step 2 of the restore procedure. No sequence may serve afterward, even after the statements for a
+// test copy have been pasted by mistake.
 func (w *world) beginHold(lose disasterStep, meanwhile func(), flags ...string) {
 	lose(meanwhile, flags...)
 	w.setHeld(true, w.subjects())
@@ -104,8 +104,8 @@ func (w *world) pasteTestCopyStatements() {
 
 func (w *world) useAll() { w.use(w.databases...) }
 
-// restoreBackup takes a backup, calls meanwhile, loses all disks, and restores the backup. The nodes are usually waiting
-// by then, as in the manual.
+// restoreBackup takes a backup, calls meanwhile, loses all disks, and restores the backup. The nodes are usually
+// waiting by then, as in the manual.
 func (w *world) restoreBackup(meanwhile func(), flags ...string) {
 	w.takeBackup()
 	meanwhile()
