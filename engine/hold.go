@@ -88,6 +88,14 @@ func (c *Catalog) eachHeld(hold string, visit func(*Database, *Sequence)) {
 // AdvancedInHold reports whether a statement has set or confirmed the position of a held sequence since the hold began.
 // The argument at is its committed position. seqd.advance counts even if the sequence was far enough already.
 func (t *Tx) AdvancedInHold(seq *Sequence, at Position) bool {
+	var altered uint64
+	if marker := t.Get(alteredMarker(seq.OID).Key()); marker != nil {
+		altered = marker.version()
+	}
+	if IsPrivate(altered) {
+		return false
+	}
+
 	if i, written := t.at[seq.Key()]; written {
 		if put, ok := t.writes[i].(*PutSequence); ok && !put.definesOnly() {
 			return true
@@ -98,7 +106,34 @@ func (t *Tx) AdvancedInHold(seq *Sequence, at Position) bool {
 	began := marker.version()
 	unused := at.State == sequence.State{LastValue: seq.Params.Start}
 	onlyCreated := unused && at.Epoch <= seq.Version
-	return at.Epoch > began && !onlyCreated
+	return at.Epoch > max(began, altered) && !onlyCreated
+}
+
+// alteredMarker returns the marker of a sequence that was altered in a hold before it was advanced. The marker's
+// version is the epoch which that change has started.
+func alteredMarker(seq OID) *Comment {
+	return &Comment{Class: ClassRelation, OID: seq, Column: columnAltered, Text: "altered"}
+}
+
+// NoteAlter must precede a change of options that starts a new epoch without a new position. It keeps AdvancedInHold
+// from taking that epoch for an advance, because the operator repeats lost DDL before advancing anything.
+func (t *Tx) NoteAlter(seq *Sequence, at Position) error {
+	if !t.Database().heldBy(t.view.holdID(), seq.OID) || t.AdvancedInHold(seq, at) {
+		return nil
+	}
+	return t.SetComment(alteredMarker(seq.OID)) // Unlike SetMarker, this always gives the marker a new version.
+}
+
+// NoteAdvance undoes NoteAlter if the same transaction then advances or restarts the sequence. A nil Tx is ignored.
+func (t *Tx) NoteAdvance(seq OID) error {
+	if t == nil || !t.view.OnHold() {
+		return nil
+	}
+	if marker := t.Get(alteredMarker(seq).Key()); marker != nil && IsPrivate(marker.version()) {
+		return t.Drop(marker)
+	}
+
+	return nil
 }
 
 // ResumeHeld exempts a sequence from the hold.

@@ -41,9 +41,10 @@ const (
 
 	columnKeptKeys = -16 // The text is the DumpedKeys that DROP EXTENSION has kept (keys_kept.go).
 
-	// This marker on a sequence needs no format. A release that ignores it resumes the sequence regardless.
+	// These markers on a sequence need no format. A release that ignores them resumes the sequence regardless.
 
-	columnDoubts = -17 // The text is what seqd advance doubts about the suspended sequence (doubts.go).
+	columnDoubts  = -17 // The text is what seqd advance doubts about the suspended sequence (doubts.go).
+	columnAltered = -18 // It was altered in a hold before it was advanced (hold.go). The text is constant.
 )
 
 // HasMarker reports whether the database contains the given marker, regardless of its text.

@@ -50,6 +50,7 @@ func TestMarkersKeepTheirStoredForm(t *testing.T) {
 		{written(columnIDOffset), ClassRelation, -15, "1000"},
 		{written(columnKeptKeys), ClassRelation, -16, "keys=suspended"},
 		{written(columnDoubts), ClassRelation, -17, "no-ids"},
+		{alteredMarker(1), ClassRelation, -18, "altered"},
 	} {
 		if c.marker == nil {
 			t.Errorf("marker %d was not written", c.column)
@@ -78,7 +79,7 @@ func TestMarkersHaveDistinctNumbers(t *testing.T) {
 		names[number] = name
 	}
 
-	if len(names) != 17 {
-		t.Errorf("marker.go has %d numbers, want 17; add a new marker to TestMarkersKeepTheirStoredForm", len(names))
+	if len(names) != 18 {
+		t.Errorf("marker.go has %d numbers, want 18; add a new marker to TestMarkersKeepTheirStoredForm", len(names))
 	}
 }

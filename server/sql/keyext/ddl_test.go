@@ -212,10 +212,10 @@ func TestRolledBackResume(t *testing.T) {
 	c, _ := start(t)
 	c.expect("CREATE SEQUENCE s CACHE 10", "")
 	c.server.Hold()
-	c.expect("BEGIN; ALTER SEQUENCE s CACHE 10; SAVEPOINT p; SELECT seqd.resume('s'); SELECT nextval('s')", "[[1]]")
+	c.expect("BEGIN; ALTER SEQUENCE s CACHE 10; SAVEPOINT p; SELECT seqd.resume('s', 0); SELECT nextval('s')", "[[1]]")
 	c.expect("ROLLBACK TO p; SELECT nextval('s')", "55000")
 	c.expect("ROLLBACK TO p; COMMIT; SELECT nextval('s')", "55000")
-	c.expect("SELECT seqd.resume('s')", "")
+	c.expect("SELECT seqd.resume('s', 0)", "")
 	c.expect("SELECT nextval('s')", "[[2]]")
 }
 
