@@ -85,17 +85,21 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 	)
 
 	choice, call := k, "seqd.resume_keys(%s, skip => K)"
+	var lostKeys string
 	switch {
 	case endsHold && hasKeys:
 		choice, call = n+", and "+k+",", "seqd.resume(%s, skip => N, key_skip => K)"
 	case endsHold:
 		choice, call = n, "seqd.resume(%s, skip => N, key_skip => 0)"
+		if r.checkKeyed() == nil { // All of its keys may be newer than the data.
+			lostKeys = "If it was used with keys, first insert the last value of each into sequence_keys. "
+		}
 	}
 
 	_, name := schemaAndName(r.s.Database(), r.seq)
 	return fmt.Sprintf("To skip values instead, choose %s can have returned since the data was saved. "+
-		"Choose 0 if it was never used or is known to be far enough. Never skip gapless numbers. Then run: SELECT %s;",
-		choice, fmt.Sprintf(call, "'"+strings.ReplaceAll(name, "'", "''")+"'"))
+		"Choose 0 if it was never used or is known to be far enough. Never skip gapless numbers. %sThen run: SELECT %s;",
+		choice, lostKeys, fmt.Sprintf(call, "'"+strings.ReplaceAll(name, "'", "''")+"'"))
 }
 
 // doubts implements seqd.doubts. Like the suspension, the result is public.

@@ -66,6 +66,13 @@ func TestHintsOfResume(t *testing.T) {
 		"nextval('source', 'k')", "[[1 11 8 1 1]]")
 }
 
+// A sequence without keys may have lost all of them, and the hint's key_skip of 0 would start each one again.
+func TestHintOfResumeMentionsLostKeys(t *testing.T) {
+	c, _ := startHeld(t, setUp+"; CREATE SEQUENCE mixed "+shuffled)
+	c.expect("SELECT seqd.resume('s')", "If it was used with keys")
+	c.expect("SELECT seqd.resume('mixed')", "gapless numbers. Then run")
+}
+
 func TestSkipAndKeySkip(t *testing.T) {
 	for call, want := range map[string]string{
 		"seqd.resume('s', 0)":                                       "[[1 2 1]]",
