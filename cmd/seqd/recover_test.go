@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/peer"
 )
@@ -95,5 +96,14 @@ func TestInterruptedMergeCanBeRepeated(t *testing.T) {
 	c := &config.Cluster{Recover: config.Recover{DataDir: dir, Merge: []string{other}, Hold: true, Yes: true}}
 	if err := recoverNode(c, nil, &out); err != nil || !strings.Contains(out.String(), "seqd.end_hold()") {
 		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
+// A cluster without sequences can still have counters in rows, which seqd.end_hold does not check.
+func TestEndOfHoldNeedsCurrentCounters(t *testing.T) {
+	for _, text := range []string{holdSteps(false), hold.Remedy} {
+		if !strings.Contains(text, "counter") || !strings.Contains(text, "seqd advance") {
+			t.Errorf("the advice to end the hold ignores counters in rows: %s", text)
+		}
 	}
 }

@@ -82,7 +82,9 @@ func holdSteps(hasSequences bool) string {
 	const first = "Keep the old cluster and the clients stopped (" + engine.RestoreProcedure + ").\n" +
 		"Repeat any DDL and setval calls that the data lacks. "
 	if !hasSequences {
-		return first + "If the cluster then still has no sequence, end the hold as a superuser:\n  SELECT seqd.end_hold();\n"
+		return first + "If the cluster then has a sequence or a counter in a row,\n" +
+			"run \"seqd advance ids.yaml --resume\". If it has neither, end the hold as a superuser:\n" +
+			"  SELECT seqd.end_hold();\n"
 	}
 
 	return first + "Then advance the sequences past the stored IDs, and end the hold.\n" +

@@ -12,5 +12,6 @@ const (
 		"and only superusers can change rows"
 	Remedy = "keep the old cluster and the clients stopped, repeat any lost changes, " +
 		"and end the hold with seqd advance ids.yaml --resume, " +
-		"or with SELECT seqd.end_hold() if no sequence is suspended (" + engine.RestoreProcedure + ")"
+		"or with SELECT seqd.end_hold() if no sequence is suspended and all counters in rows are current (" +
+		engine.RestoreProcedure + ")"
 )
