@@ -66,3 +66,10 @@ func TestOnlyTheOldTableIsDropped(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveredTestCopyKeepsTheArchive(t *testing.T) {
+	before, _, drops := strings.Cut(recoverySteps(t.TempDir(), "production", true), "drop the table")
+	if !drops || !strings.Contains(before, testCopy) {
+		t.Errorf("the advice to drop the table must follow that for a test copy, but follows %q", before)
+	}
+}

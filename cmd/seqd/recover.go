@@ -80,8 +80,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 		return err
 	}
 
-	o := outcome{dataDir: founded.DataDir, oldArchive: s.Archive}
-	_, err = io.WriteString(out, "\n"+o.serverSteps()+holdSteps(founded.Skipped.Sequences > 0))
+	_, err = io.WriteString(out, "\n"+recoverySteps(founded.DataDir, s.Archive, founded.Skipped.Sequences > 0))
 	return err
 }
 

@@ -25,11 +25,20 @@ type outcome struct {
 
 const noServer storage.WaitState = 0
 
-// testCopy precedes the steps after the restore of a file, which would otherwise stop production for a rehearsal.
+// testCopy precedes steps that would stop production, or drop its archive, for a rehearsal.
 const testCopy = "For a test copy, leave production and its archive alone, and follow docs/backup.md#restoring-a-test-copy.\n"
 
 // rehearsal replaces testCopy if the backup was read from an archive, which is how an operator checks it.
 const rehearsal = "If this was a rehearsal, it has succeeded: the archive is intact. Leave the cluster and its archive alone, and delete the copy.\n"
+
+// recoverySteps returns the steps after a recovery. The directory can be a copy of production's, with its archive.
+func recoverySteps(dataDir, oldArchive string, hasSequences bool) string {
+	text := outcome{dataDir: dataDir, oldArchive: oldArchive}.serverSteps() + holdSteps(hasSequences)
+	if oldArchive == "" {
+		return text
+	}
+	return testCopy + "Otherwise:\n\n" + text
+}
 
 // serverSteps returns what the operator must do before the new cluster accepts clients.
 //
