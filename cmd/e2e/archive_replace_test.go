@@ -66,6 +66,9 @@ func (s *archiveSite) dropWhenTold() {
 		said := s.await(`^2 .*If you have restored.*drop the table seqd_archive.*`, func() string {
 			return s.seqd("health", "--node", n.peer)
 		})
+		if !strings.Contains(said, "may have later data") {
+			s.t.Errorf("a node does not say what the DROP TABLE loses: %s", said)
+		}
 		if strings.Contains(said, "--from-archive") || strings.Contains(said, "#restore-procedure") {
 			s.t.Errorf("a node advises another restore: %s", said)
 		}

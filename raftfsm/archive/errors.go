@@ -159,7 +159,8 @@ func errNotOurs(target string, tip header, h history) error {
 
 	// This cluster comes from a file or a recovery, and has neither ended its hold nor begun an archive.
 	if tip.cluster != cluster && s.Phase == attachment.None && h.onHold && !h.fromNothing {
-		return e.WithHint("If you have restored or recovered this cluster to replace that one, " +
+		return e.WithHint("That archive may have later data than this cluster, which seqd backup --archive can save. " +
+			"If you have restored or recovered this cluster to replace that one, " +
 			"drop the table seqd_archive there, once. The nodes then create a new archive by themselves. " +
 			"If this is a test copy, leave the table alone, and restart without --archive.")
 	}
