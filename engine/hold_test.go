@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
 
@@ -62,5 +63,27 @@ func TestEndOfHoldReleasesNoSequence(t *testing.T) {
 	s.commit(end, "")
 	if s.catalog.OnHold() {
 		t.Error("the hold has not ended")
+	}
+}
+
+func TestAlterIsNoAdvance(t *testing.T) {
+	s := newScript(t)
+	tx := s.begin()
+	oid := s.create(tx, "s")
+	s.commit(tx)
+	s.apply(&SetVal{ID: SequenceID{PostgresDatabase, oid}, State: sequence.State{LastValue: 5, IsCalled: true}})
+	s.store.Hold(s.index, "hold")
+
+	for range 2 {
+		tx = s.begin()
+		seq, at := find(tx, "s"), s.position(oid)
+		s.must(tx.NoteAlter(seq, at))
+		s.must(tx.AlterSequence(seq, Definition{Params: seq.Params, State: at.State}, at))
+		s.commit(tx)
+
+		tx = s.begin()
+		if now := s.position(oid); now.Epoch == at.Epoch || tx.AdvancedInHold(find(tx, "s"), now) {
+			t.Fatalf("ALTER SEQUENCE must start an epoch that is no advance; the position is %+v", now)
+		}
 	}
 }
