@@ -49,13 +49,10 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	}
 
 	alternative := testCopy
+	o.oldArchive = b.archive
 	if b.info.Node == archiveNode {
 		alternative = rehearsal
-	}
-
-	o.oldArchive = b.archive
-	if b.info.Node == archiveNode { // Such a file does not name its archive.
-		o.oldArchive = "the URL from which this file was read"
+		o.oldArchive = "the URL from which this file was read" // Such a file does not name its archive.
 	}
 
 	_, err = io.WriteString(out, "\n"+alternative+"Otherwise:\n\n"+o.serverSteps()+holdSteps(founded.Skipped.Sequences > 0))
