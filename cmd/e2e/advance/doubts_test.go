@@ -10,7 +10,6 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/sqltest"
-	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
@@ -176,7 +175,6 @@ const (
 // those that need a second database.
 func TestDoubts(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.TakesLong)
 
 	checkAll(t, map[string]situation{
 		"materialized view": {
@@ -230,7 +228,6 @@ func TestDoubts(t *testing.T) {
 // TestNoDoubt has the safe situations that resemble those of TestDoubts.
 func TestNoDoubt(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.TakesLong)
 
 	checkAll(t, map[string]situation{
 		"plain view": {
@@ -270,7 +267,6 @@ func TestMarginOfANarrowColumn(t *testing.T) {
 // TestSubscription needs no replication to take place, so its subscriptions have no slot on the publisher.
 func TestSubscription(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.TakesLong)
 
 	port := pgserver.ForTest(t, pgserver.Options{}).Port
 	publisher := tooltest.NewDatabase(t, port, storeThree+storeLate+"CREATE PUBLICATION p FOR TABLE t")
@@ -295,7 +291,6 @@ func TestSubscription(t *testing.T) {
 
 func TestStandby(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.TakesLong)
 
 	primary := pgserver.ForTest(t, pgserver.Options{})
 	shop := tooltest.NewDatabase(t, primary.Port, storeThree+
@@ -336,7 +331,6 @@ func TestStandby(t *testing.T) {
 // The transactions of another database are invisible. That matters only if a number is assigned.
 func TestForeignTable(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.TakesLong)
 
 	remote := tooltest.InPostgres(t, withGap)
 	linked := situation{
