@@ -280,6 +280,7 @@ func TestResumingWithoutEvidenceFails(t *testing.T) {
 			"SELECT seqd.resume('plain')", notAdvanced},
 		{"ALTER SEQUENCE plain CACHE 10", "SELECT seqd.advance('plain', 1), seqd.resume('plain')", ""},
 		{"ALTER SEQUENCE plain CACHE 10", "SELECT setval('plain', 9), seqd.resume('plain')", ""},
+		{"ALTER SEQUENCE plain CACHE 10; SELECT setval('plain', 9)", "SELECT seqd.resume('plain')", ""},
 		{"ALTER SEQUENCE plain CACHE 10; SELECT seqd.advance('plain', 1)", "SELECT seqd.resume('plain')", ""},
 		{"", "ALTER SEQUENCE plain SET (order = node); SELECT seqd.advance('plain', 1), seqd.resume('plain')", ""},
 		{"ALTER SEQUENCE plain CACHE 10; ALTER SEQUENCE plain RESTART 9", "SELECT seqd.resume('plain')", ""},
