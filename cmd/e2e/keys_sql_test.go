@@ -130,7 +130,7 @@ func TestDumpKeys(t *testing.T) {
 	for command, shows := range map[string]string{
 		`\dx+ seqd_keys`:          `function "Ids".nextvals(regclass,text[])`,
 		`\d+ "Ids".sequence_keys`: "last_value|bigint||not null",
-		`\df seqd.*keys`:          "skip bigint DEFAULT 0",
+		`\df seqd.*keys`:          "sequence regclass, skip bigint, OUT resumed boolean",
 	} {
 		if got := sql(servers["seqd"], "postgres", "-c", command); !strings.Contains(got, shows) {
 			t.Errorf("%s does not show %q:\n%s", command, shows, got)
