@@ -233,7 +233,13 @@ func (d *disaster) recoverOn(n *node, words []string) {
 	d.boot(d.nodes...)
 }
 
-var suggestedStatement = regexp.MustCompile(`DELETE FROM .*;`)
+var (
+	suggestedStatement = regexp.MustCompile(`DELETE FROM .*;`)
+	resumeStatement    = regexp.MustCompile(`SELECT count\(seqd\.resume[^;]*;`)
+)
+
+// disasterSkip is more values than a sequence or a key returns in a disaster.
+const disasterSkip = "1000000"
 
 // advance is step 3 of the procedure. If it fails, the cluster stays on hold, and the rule applies again.
 func (d *disaster) advance([]string) {
@@ -247,6 +253,11 @@ func (d *disaster) advance([]string) {
 		d.runSQL(n, statement)
 	} else if err != nil {
 		d.t.Log(err)
+	}
+
+	for _, statement := range resumeStatement.FindAllString(out, -1) {
+		d.actions = append(d.actions, "resume by statement")
+		d.runSQL(n, keySkip.ReplaceAllString(counterSkip.ReplaceAllString(statement, disasterSkip), disasterSkip))
 	}
 }
 
