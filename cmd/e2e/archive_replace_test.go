@@ -132,7 +132,7 @@ func TestRestoreBeforeOtherNodes(t *testing.T) {
 	s.loseDisks()
 
 	s.start(first, "--existing-cluster")
-	s.awaitCommand(`^2 .*seqd restore FILE`, "health")
+	s.awaitCommand(`^2 .*seqd restore --data-dir .* FILE`, "health")
 	s.expect(`^0 .*no connections until the other nodes.*end_hold\(\);\n$`,
 		s.run(nil, "restore", backup, "--data-dir", first.dir))
 

@@ -141,6 +141,7 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 	if v := e.vacancy; v != nil {
 		f.Own.Dir = v.Path()
 		f.Own.Init, f.Own.BeforeInit = n.config.InitCommand, n.config.BeforeInit
+		f.Own.Restore = n.config.RestoreCommand
 		f.Own.Nearby = n.startup.nearby
 		f.Own.Disturbed = disturbed
 		f.Own.Release = releaseAdvice(v.ClaimPath())

@@ -1,6 +1,7 @@
 package founding
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -45,7 +46,7 @@ func (f Facts) nothingFound() Decision {
 		others += "If an archive has it, check that --archive names that database. "
 	}
 	lost := "If it is lost, " + hold.Restore + ": " +
-		`on one node, run "seqd restore FILE" beside the waiting server, and then "seqd advance ids.yaml --resume". `
+		`on one node, run "` + cmp.Or(f.Own.Restore, "seqd restore") + ` FILE", and then "seqd advance ids.yaml --resume". `
 	first := "If this is the first start, "
 	if f.Own.BeforeInit != "" {
 		first += f.Own.BeforeInit + ", and "
