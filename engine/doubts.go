@@ -1,9 +1,15 @@
 package engine
 
-import "seqd/protocol/sqlstate"
+import (
+	"strings"
+
+	"seqd/protocol/sqlstate"
+)
 
 // seqd advance records its doubts about a suspended sequence in a marker, so that they outlast the run. Its own calls
 // of seqd.advance and its loads of keys would otherwise count as evidence for seqd.resume. The text is opaque here.
+//
+// The same marker on a table records doubts about its counters in rows. Those last only as long as the hold.
 
 // maxDoubts is the maximum length of the text, in bytes.
 const maxDoubts = 200
@@ -17,6 +23,23 @@ func (d *Database) Doubts(seq OID) string {
 // SetDoubts sets the result of Database.Doubts. The text must have passed CheckDoubts.
 func (t *Tx) SetDoubts(seq OID, text string) error {
 	return t.SetMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnDoubts, Text: text})
+}
+
+// TableDoubts returns the text that Tx.SetTableDoubts has stored during the current hold, or "".
+func (c *Catalog) TableDoubts(db *Database, table OID) string {
+	hold, text, _ := strings.Cut(db.Doubts(table), " ")
+	if hold != c.holdID() {
+		return ""
+	}
+	return text
+}
+
+// SetTableDoubts is like SetDoubts for a table. It stores no text unless the cluster is on hold.
+func (t *Tx) SetTableDoubts(table OID, text string) error {
+	if text == "" || !t.view.OnHold() {
+		return t.SetDoubts(table, "")
+	}
+	return t.SetDoubts(table, t.view.holdID()+" "+text)
 }
 
 // CheckDoubts returns an error if a text is too long for Tx.SetDoubts.

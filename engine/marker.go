@@ -43,7 +43,7 @@ const (
 
 	// These markers on a sequence need no format. A release that ignores them resumes the sequence regardless.
 
-	columnDoubts  = -17 // The text is what seqd advance doubts about the suspended sequence (doubts.go).
+	columnDoubts  = -17 // The text is what seqd advance doubts about it, or about a table (doubts.go).
 	columnAltered = -18 // It was altered in a hold before it was advanced (hold.go). The text is constant.
 )
 

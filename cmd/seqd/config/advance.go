@@ -40,7 +40,12 @@ func (a *Advance) ResumeCommand() string {
 		return ""
 	}
 
-	command := "seqd advance " + phrase.ShellPath(a.File) + " --resume"
+	file := a.File
+	if strings.HasPrefix(file, "-") {
+		file = "./" + file
+	}
+
+	command := "seqd advance " + phrase.ShellPath(file) + " --resume"
 	if a.Margin != nil {
 		command += fmt.Sprintf(" --margin %d", *a.Margin)
 	}

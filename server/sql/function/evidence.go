@@ -8,6 +8,7 @@ import (
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/keyext"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
 )
 
@@ -54,7 +55,7 @@ func (r *resumption) checkEvidence() error {
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":
 		return reject("cannot resume sequence \"%s\" without a skip",
-			"seqd advance has found that its IDs may repeat.",
+			"seqd advance has found that its IDs may repeat, or has not finished.",
 			"Fix what seqd advance has reported, and run seqd advance --resume again.")
 	case missing.Keys == engine.KeysNotLoaded && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
 		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
@@ -97,7 +98,7 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 	}
 
 	_, name := schemaAndName(r.s.Database(), r.seq)
-	return fmt.Sprintf("To skip values instead, choose %s can have returned since the data was saved. "+
+	return fmt.Sprintf("To skip values instead, choose %s can have returned or skipped since the data was saved. "+
 		"Choose 0 if it was never used or is known to be far enough. Never skip gapless numbers. %sThen run: SELECT %s;",
 		choice, lostKeys, fmt.Sprintf(call, "'"+strings.ReplaceAll(name, "'", "''")+"'"))
 }
@@ -106,7 +107,12 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 func doubts(s Session, _ *Call, a []Value) (Value, error) {
 	defer s.IgnoreReads()()
 
-	seq, err := s.Sequence(engine.OID(a[0].OID()))
+	oid := engine.OID(a[0].OID())
+	if _, ok := s.Database().SequenceByOID(oid); !ok {
+		return pgtypes.NewText(s.Catalog().TableDoubts(s.Database(), oid)), nil
+	}
+
+	seq, err := s.Sequence(oid)
 	if err != nil {
 		return Value{}, err
 	}
@@ -121,13 +127,16 @@ func doubts(s Session, _ *Call, a []Value) (Value, error) {
 
 // setDoubts implements seqd.set_doubts. It returns false, and stores no text, if the sequence is not suspended.
 func setDoubts(s Session, _ *Call, a []Value) (Value, error) {
-	seq, err := ownedSequence(s, a[0])
-	if err != nil {
-		return Value{}, err
-	}
-
 	text := strings.Clone(a[1].Text())
 	if err := engine.CheckDoubts(text); err != nil {
+		return Value{}, err
+	}
+	if table, ok := s.Database().TableByOID(engine.OID(a[0].OID())); ok {
+		return setTableDoubts(s, table, text)
+	}
+
+	seq, err := ownedSequence(s, a[0])
+	if err != nil {
 		return Value{}, err
 	}
 
@@ -142,6 +151,20 @@ func setDoubts(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	return pgtypes.NewBool(suspended), storeDoubts(s, "seqd.set_doubts", seq, text)
+}
+
+// setTableDoubts implements seqd.set_doubts for a table, whose counters only a superuser can change during a hold.
+func setTableDoubts(s Session, table *engine.Table, text string) (Value, error) {
+	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s)) {
+		return Value{}, namespace.Denied("must be superuser to advance the counters of table %s during a hold", table.Name)
+	}
+
+	tx, err := s.CatalogChanges("seqd.set_doubts")
+	if err != nil {
+		return Value{}, err
+	}
+
+	return pgtypes.NewBool(tx.Catalog().OnHold()), tx.SetTableDoubts(table.OID, text)
 }
 
 // storeDoubts replaces the doubts about a sequence. It writes nothing if they stay the same.

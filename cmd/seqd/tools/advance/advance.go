@@ -77,6 +77,7 @@ type run struct {
 	jobs    []job
 
 	onHold     bool  // whether the cluster was on hold at the start
+	outdated   *bool // the result of suspectsOutdated, once it is known
 	readFailed bool  // whether a job has failed for another reason than a refusal
 	silent     error // set once seqd has not answered
 	keyGrowth  int64 // key memory that the jobs so far will use, in bytes
@@ -188,7 +189,7 @@ func (r *run) change(ctx context.Context) {
 	}
 
 	r.steps += len(assigning)
-	r.phase(ctx, r.jobs, "", addNotes)
+	r.phase(ctx, r.jobs, "", noteBeginning)
 	r.phase(ctx, others, "advancing ", r.advance)
 	r.phase(ctx, assigning, "confirming ", func(j job, ctx context.Context) error {
 		return j.(*keysJob).confirmGaps(ctx)
@@ -208,11 +209,9 @@ func (r *run) change(ctx context.Context) {
 
 	r.phase(ctx, r.jobs, "", job.passPool)
 
-	r.doubtSources()
-	if r.report.hasFailedJob() {
-		r.phase(ctx, r.jobs, "", addNotes)
-	} else {
-		r.phase(ctx, r.jobs, "", replaceNotes)
+	r.doubtSources() // A connection can have been replaced.
+	if !r.report.hasFailedJob() {
+		r.phase(ctx, r.jobs, "", r.noteCompletion)
 	}
 }
 

@@ -94,7 +94,7 @@ func TestFailureAfterAssignments(t *testing.T) {
 		"in the load":    {step: secondBatch, inSeqd: "INSERT INTO sequence_requests VALUES ('s', 'k', '10500', 99999)", verb: "may have been"},
 		"interrupted":    {step: secondBatch, verb: "may have been"},
 		"in a later one": {step: "advancing u", inSeqd: "INSERT INTO sequence_requests VALUES ('u', 'k', 'c', 9)", verb: "is"},
-		"verifying":      {step: "verifying o", inShop: "INSERT INTO t VALUES (5000000)", verb: "is"},
+		"verifying":      {step: "verifying o", inShop: "INSERT INTO t VALUES (50)", verb: "is"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newFixture(t, twoSeries+"; CREATE SEQUENCE o")

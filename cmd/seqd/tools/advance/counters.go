@@ -30,6 +30,7 @@ type comparison struct {
 	generated *generator // the old generator of a migration, or nil
 
 	mayHaveFilledFirst bool            // whether an earlier run has set filledFirst
+	hadPassedGap       bool            // whether an earlier run has found a passed gap, which --gaps keep must not hide
 	unreturned         map[string]bool // some keys in seqd; the comparison deletes those of the records
 
 	filledFirst     bool           // whether numbers before the oldest document of a key are assigned

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 )
 
@@ -13,47 +14,106 @@ import (
 // suspension, so a doubt about them keeps the hold. In any other case a doubt is only a warning, because seqd never
 // stops a sequence that is serving.
 //
-// Invariant: a doubt ends only when its cause is gone, or when the operator resumes the sequence with a skip (see
-// statements.go). A run's own changes are no evidence, although they can hide a cause from the next run. Before a run
-// changes a doubted sequence, it therefore stores notes about it in seqd. They say what the next run must assume, and
-// they make seqd.resume insist on a skip.
+// Invariant: a run's own changes are no evidence. They can hide the cause of a doubt from the next run, and would
+// satisfy seqd.resume. Before a run changes anything that is suspended, it therefore stores notes about it in seqd,
+// which say what later runs must assume, and make seqd.resume insist on a skip. Only a complete run without a doubt
+// removes them, or the operator's statement (see statements.go).
 
-// note is a fact about a doubted sequence. seqd stores these words, so never change one.
+// note is a fact that a run leaves for later ones. seqd stores these words, so never change one.
 type note string
 
 const (
-	doubted     note = "doubted"  // The run had a doubt.
+	advanced    note = "advanced" // The last run was complete. The printed statements require this word first.
+	begun       note = "begun"    // A run has started to make changes.
 	wasUncalled note = "uncalled" // The ordinary counter was unused before the first run.
 	wasKeyless  note = "keyless"  // The sequence had no keys before the first run, and had not lost any.
 	filledFirst note = "oldest"   // A run has assigned the numbers before the oldest document of a key.
+	passedGap   note = "gap"      // seqd has passed a number that no document had.
 	wasOutdated note = "outdated" // The stored IDs were older than the restored data.
 )
 
-// notes is a set of notes. Only its true elements count.
-type notes map[note]bool
-
-func parseNotes(text string) notes {
-	n := notes{}
-	for word := range strings.FieldsSeq(text) {
-		n[note(word)] = true
-	}
-	return n
+// ledger holds what the runs know about a sequence, or about a table with counters.
+type ledger struct {
+	target   *target
+	relation pgsql.Text // an expression of type regclass
+	blocked  bool       // whether the sequence is suspended, or the table is in a cluster on hold
+	doubted  bool       // whether this run has a doubt; it implies blocked
+	notes    map[note]bool
+	stored   string // the notes that seqd has
 }
 
-// String returns the text that seqd stores, which is empty without a doubt.
-func (n notes) String() string {
-	if !n[doubted] {
-		return ""
-	}
+func newLedger(t *target, relation pgsql.Text) *ledger {
+	return &ledger{target: t, relation: relation, notes: map[note]bool{}}
+}
 
+// load records the text that seqd has stored for a blocked relation.
+func (l *ledger) load(text string) {
+	l.blocked = true
+	l.stored = text
+	for word := range strings.FieldsSeq(text) {
+		l.notes[note(word)] = true
+	}
+}
+
+// remember adds a note if its condition holds. It reports whether that is so in this run, or was in an earlier one.
+func (l *ledger) remember(n note, holds bool) bool {
+	if holds {
+		l.notes[n] = true
+	}
+	return l.notes[n]
+}
+
+// store writes the notes to seqd.
+func (l *ledger) store(ctx context.Context) error {
 	var words []string
-	for _, word := range slices.Sorted(maps.Keys(n)) {
-		if n[word] {
-			words = append(words, string(word))
-		}
+	for _, n := range slices.Sorted(maps.Keys(l.notes)) {
+		words = append(words, string(n))
 	}
 
-	return strings.Join(words, " ")
+	text := strings.Join(words, " ")
+	if text == l.stored {
+		return nil
+	}
+
+	err := l.target.change(ctx, pgsql.Format("SELECT seqd.set_doubts(%s, %s)", l.relation, text))
+	if pgclient.HasCode(err, "42501") { // insufficient_privilege
+		return refuse("%s. Connect to seqd as such a role", explain(err))
+	}
+	if err != nil {
+		return err
+	}
+
+	l.stored = text
+	return nil
+}
+
+// noteBeginning is the step of a job before its first change.
+func noteBeginning(j job, ctx context.Context) error {
+	l := j.result().ledger
+	if !l.blocked {
+		return nil
+	}
+
+	delete(l.notes, advanced)
+	l.notes[begun] = true
+	return l.store(ctx)
+}
+
+// noteCompletion is the step of a job once all jobs have succeeded.
+func (r *run) noteCompletion(j job, ctx context.Context) error {
+	l := j.result().ledger
+	switch {
+	case !l.blocked:
+		return nil
+	case l.doubted:
+		l.notes[advanced] = true
+	case r.Resume && j.result().sequence != nil:
+		return nil // Resuming removes the notes.
+	default:
+		clear(l.notes)
+	}
+
+	return l.store(ctx)
 }
 
 // doubt warns that the IDs of a job may repeat.
@@ -62,21 +122,16 @@ func (e *evidence) doubt(format string, args ...any) {
 	e.run.markDoubted(e.result)
 }
 
-// markDoubted records a doubt about a job. The caller reports its cause.
+// markDoubted records a doubt about a job that has been validated. The caller reports its cause.
 func (r *run) markDoubted(result *Result) {
-	switch d := result.sequence; {
-	case r.Check:
-	case d == nil:
-		result.holdsRows = r.onHold
-	case d.isSuspended():
-		d.notes[doubted] = true
-	}
+	result.ledger.doubted = result.ledger.blocked && !r.Check
 }
 
 // isDoubted reports whether a doubt keeps the job's sequence suspended, or the hold from ending.
-func (r *Result) isDoubted() bool {
-	return r.holdsRows || (r.sequence != nil && r.sequence.notes[doubted])
-}
+func (r *Result) isDoubted() bool { return r.ledger != nil && r.ledger.doubted }
+
+// hasNote reports whether a note applies to the job's sequence or table.
+func (r *Result) hasNote(n note) bool { return r.ledger != nil && r.ledger.notes[n] }
 
 // doubtSources extends each doubt about a database to the jobs that read it.
 func (r *run) doubtSources() {
@@ -85,40 +140,4 @@ func (r *run) doubtSources() {
 			r.markDoubted(result)
 		}
 	}
-}
-
-// addNotes stores the notes of a job's sequence, and keeps those of earlier runs, because this one can still fail.
-func addNotes(j job, ctx context.Context) error {
-	d := j.result().sequence
-	if d == nil || !d.notes[doubted] {
-		return nil
-	}
-
-	all := maps.Clone(d.earlier)
-	for word, holds := range d.notes {
-		all[word] = all[word] || holds
-	}
-
-	return d.storeNotes(ctx, all.String())
-}
-
-// replaceNotes stores only this run's notes of a job's sequence. Call it once every job has succeeded.
-func replaceNotes(j job, ctx context.Context) error {
-	d := j.result().sequence
-	if !d.isSuspended() {
-		return nil
-	}
-	return d.storeNotes(ctx, d.notes.String())
-}
-
-func (d *definition) storeNotes(ctx context.Context, text string) error {
-	if text == d.storedNotes {
-		return nil
-	}
-	if err := d.target.change(ctx, pgsql.Format("SELECT seqd.set_doubts(%s, %s)", d.regclass(), text)); err != nil {
-		return refuseIfDenied(err)
-	}
-
-	d.storedNotes = text
-	return nil
 }

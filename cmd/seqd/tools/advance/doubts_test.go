@@ -35,8 +35,9 @@ func TestDoubtLastsUntilItsCauseIsGone(t *testing.T) {
 	const gapless = "WITH (retain = 'forever'); SELECT setval('s', 4096)"
 
 	for name, c := range map[string]struct{ options, wrong, warning, remedy, right string }{
-		"no ID": {"", plain("s", noIDs), "only an estimate", "", plain("s", noIDs, "SELECT 5")},
-		"LIMIT": {"", plain("s", "SELECT 5 LIMIT 1"), "no ORDER BY", "", plain("s", "SELECT 5 ORDER BY 1 LIMIT 1")},
+		"no ID":           {"", plain("s", noIDs), "only an estimate", "", plain("s", noIDs, "SELECT 5")},
+		"ID before START": {"START 100", plain("s", "SELECT 0"), "only an estimate", "", plain("s", "SELECT 100")},
+		"LIMIT":           {"", plain("s", "SELECT 5 LIMIT 1"), "no ORDER BY", "", plain("s", "SELECT 5 ORDER BY 1 LIMIT 1")},
 		"retain without keys": {"WITH (retain = '2d')", plain("s", "SELECT 5"), "the option retain",
 			"ALTER SEQUENCE s RESET (retain)", plain("s", "SELECT 5")},
 		"omitted key": {"; INSERT INTO sequence_keys VALUES ('s', 'x', 1), ('s', 'y', 1)",
@@ -136,17 +137,75 @@ func TestDoubtAboutRowsKeepsTheHold(t *testing.T) {
 	}
 }
 
-// The margin would cover the ID, but its application may have others, of any sequence.
-func TestLateIDIsADoubt(t *testing.T) {
-	l := newFixture(t, "CREATE SEQUENCE s; CREATE SEQUENCE other")
-	entries := plain("s", "TABLE t") + plain("other", "SELECT 5")
+// The margin would cover the ID, but its application may have others. The failed run's advance is no evidence.
+func TestLateIDFailsTheRun(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s")
 	l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
 	l.seqd.Hold()
 
 	o := resuming()
 	o.Progress = when("verifying s", func() { l.sql(l.shop, "INSERT INTO t VALUES (15)") })
-	l.wantDoubt(o, entries, "the ID 15 was stored during this run", "may repeat: s, other.")
+	l.run(o, plain("s", "TABLE t"), "the ID 15 is new", "has resumed nothing")
+	l.want("SELECT seqd.resume('s')", "55000")
 
-	l.wantEnd(entries)
+	l.wantEnd(plain("s", "TABLE t"))
 	l.want("SELECT nextval('s')", "[[1000016]]")
+}
+
+// TestDetourKeepsADoubt runs the command in another way between two runs that have the same doubt.
+func TestDetourKeepsADoubt(t *testing.T) {
+	const (
+		gapless  = "WITH (retain = 'forever'); SELECT setval('s', 4096)"
+		requests = gapless + "; INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'b', 2)"
+		oneKey   = "; INSERT INTO sequence_keys VALUES ('s', 'x', 10)"
+	)
+	withGap := documents("s", "VALUES ('a', 1), ('c', 3)")
+
+	for name, c := range map[string]struct {
+		options, entries, warning string
+		detour, undo              string
+		gaps                      Gaps
+	}{
+		"empty table": {gapless, documents("s", "VALUES ('b', 2), ('w', NULL)"), "oldest document",
+			documents("s", "SELECT 'b', 2 WHERE false"), "", ""},
+		"keeping gaps": {requests, withGap, "no document has the number 2", withGap, "", KeepGaps},
+		"misspelled keys": {oneKey, keyed("s", "('x', 5)"), "outdated copy",
+			keyed("s", "('X', 5)"), "DELETE FROM sequence_keys WHERE key = 'X'", ""},
+		"fewer entries": {oneKey + "; CREATE SEQUENCE p; SELECT setval('p', 5000)",
+			keyed("s", "('x', 5)") + plain("p", "SELECT 5"), "may repeat: s, p.", plain("p", "SELECT 5"), "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newFixture(t, "CREATE SEQUENCE s "+c.options)
+			l.seqd.Hold()
+
+			l.wantDoubt(resuming(), c.entries, c.warning)
+			l.wantDoubt(Options{Resume: true, Gaps: c.gaps}, c.detour, "in doubt")
+			l.sql(l.ids, c.undo+"; SELECT")
+			l.wantDoubt(resuming(), c.entries, c.warning)
+		})
+	}
+}
+
+// Neither the statement for the sequences nor another file ends a doubt about rows. The end of the hold does.
+func TestDoubtAboutRowsIsStored(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s; INSERT INTO sequence_keys VALUES ('s', 'x', 10); "+
+		"CREATE TABLE c (n bigint); INSERT INTO c VALUES (10)")
+	l.seqd.Hold()
+
+	sequences := keyed("s", "('x', 5)")
+	l.paste(l.wantDoubt(Options{Command: command}, sequences+row(5), "may repeat: s, c.n.", "Then continue"), 0)
+	l.run(Options{Check: true}, sequences+row(5), "has yet to resolve its doubts")
+	l.wantDoubt(resuming(), sequences, "has doubted their counters: c.")
+	l.paste(l.wantDoubt(resuming(), sequences+row(5), "may repeat: c.n."), 0)
+	l.want("SELECT current_setting('seqd.on_hold'), seqd.doubts('c') = ''", "[[off t]]")
+}
+
+// The row is past its table, but the first run has read a newer ID, which its margin hides from the second.
+func TestMarginRaisesNoDoubt(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE TABLE c (n bigint); INSERT INTO c VALUES (10)")
+	l.seqd.Hold()
+
+	entries := plain("s", "SELECT 5") + plain("unused", noIDs) + row(7)
+	l.paste(l.wantDoubt(resuming(), entries, "may repeat: unused."), 0)
+	l.wantEnd(entries)
 }

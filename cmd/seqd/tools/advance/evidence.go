@@ -3,6 +3,7 @@ package advance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,7 +18,8 @@ import (
 
 // The queries show only the IDs that are committed, in the rows that remain, in the tables that the file lists. This is
 // what PostgreSQL and seqd can show about other IDs, and what a run does about it. It fails only where it would
-// otherwise return a duplicate, or take a step that may cause one. Each warning here is a doubt (see doubts.go).
+// otherwise return a duplicate, or take a step that may cause one. During a suspension, each of these warnings
+// is a doubt (see doubts.go).
 //
 //	A column has or had a sequence.                        Continue after it.    generators.go
 //	Inserts still use that sequence.                       Warn.                 generators.go
@@ -266,6 +268,7 @@ func (e *evidence) warnAboutUnknownGenerator() {
 func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, from sequence.State) {
 	deadline := time.Now().Add(e.run.Waits.Timeout) // A database can have thousands of schemas.
 	tried := map[string]bool{}
+	var warned bool // One warning is enough.
 
 	for _, c := range e.columns {
 		e.look(ctx, c.query.database, func(s *source) error {
@@ -276,17 +279,26 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 
 			for _, t := range s.layout.Relatives(table) {
 				other := &column{columnName: columnName{t.Schema, t.Name, c.column}, query: c.query, oid: t.OID}
-				if s.tables[t.OID] || tried[other.String()] || time.Now().After(deadline) {
+				if warned || s.tables[t.OID] || tried[other.String()] {
 					continue
+				}
+				if time.Now().After(deadline) {
+					warned = true
+					return fmt.Errorf("there was no time to read all tables that resemble %s", c.tableSQL())
 				}
 
 				tried[other.String()] = true
 
+				// Any other error means that the table has no such column, or that the role must not read it.
 				id, err := other.findBetween(ctx, s.conn, p, from, end(p))
-				if err == nil && id != nil { // After an error, the table probably has no such column.
+				if s.conn.IsClosed() || pgclient.HasCode(err, "55P03", "57014") { // lock_not_available, query_canceled
+					warned = true
+					return fmt.Errorf("%s: %w", other.tableSQL(), err)
+				}
+				if err == nil && id != nil {
+					warned = true
 					e.doubt("%s has the ID %d, but no query reads it. If its IDs belong to this sequence, add it, and run the command again",
 						other, *id)
-					deadline = time.Time{} // One warning is enough, so skip the remaining tables.
 				}
 			}
 

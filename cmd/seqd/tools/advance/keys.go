@@ -47,6 +47,7 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 		return err
 	}
 
+	j.ledger = j.sequence.ledger
 	j.before, err = j.sequence.position(ctx)
 	if err != nil { // Without the SELECT privilege, the keys would seem to be missing.
 		return err
@@ -86,7 +87,7 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 func (j *keysJob) isRestored() bool {
 	d := j.sequence
 	movedByRestore := d.suspension.isFromRestore() && j.before.IsCalled
-	return d.isSuspended() && (d.keys > 0 || movedByRestore) && !d.earlier[wasKeyless]
+	return d.isSuspended() && (d.keys > 0 || movedByRestore) && !j.hasNote(wasKeyless)
 }
 
 func (j *keysJob) read(ctx context.Context) error {
@@ -114,8 +115,9 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 	c.suspended = d.isSuspended()
 	c.listAll = j.run.DryRun
 	c.gapless = j.entry.keys == gaplessKeys
-	c.mayHaveFilledFirst = d.earlier[filledFirst]
-	d.notes[wasKeyless] = !j.isRestored() && (d.keys == 0 || d.earlier[wasKeyless])
+	c.mayHaveFilledFirst = j.hasNote(filledFirst)
+	c.hadPassedGap = j.hasNote(passedGap)
+	isFirstMove := j.ledger.remember(wasKeyless, d.keys == 0 && !j.isRestored())
 
 	if d.isSuspended() && d.keys > 0 {
 		if c.unreturned, err = j.sampleKeys(ctx); err != nil {
@@ -158,7 +160,7 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 		return err
 	}
 
-	if !hasForgotten && d.notes[wasKeyless] && c.generated == nil {
+	if !hasForgotten && isFirstMove && c.generated == nil {
 		e.warnAboutUnknownGenerator()
 	}
 
@@ -234,7 +236,8 @@ func (j *keysJob) checkRequests(ctx context.Context, c *comparison, isLast bool)
 func (j *keysJob) reportDoubts(c *comparison) {
 	d := j.sequence
 	j.passedGaps = c.passedGaps
-	d.notes[filledFirst] = c.filledFirst
+	j.ledger.remember(passedGap, c.passedGaps.count > 0)
+	j.ledger.remember(filledFirst, c.filledFirst)
 	for _, doubt := range c.doubts {
 		j.evidence.doubt("%s", doubt)
 	}
@@ -244,8 +247,14 @@ func (j *keysJob) reportDoubts(c *comparison) {
 			phrase.GroupedCount(c.exhausted, "key"))
 	}
 
-	hadKeys := d.keys > 0 || d.suspension.cause == "keys_not_loaded"
-	j.needsSkip = c.Count == 0 && hadKeys && j.entry.keys == counterKeys
+	// An empty table and a sequence without keys agree that none was used. Without a table, nothing shows that.
+	mayHaveKeys := d.keys > 0 || d.suspension.cause == "keys_not_loaded" || j.entry.withKey == nil
+	j.needsSkip = c.Count == 0 && mayHaveKeys && j.entry.keys == counterKeys
+
+	var ifMisspelled string
+	if j.hasNote(begun) {
+		ifMisspelled = ". If an earlier run has loaded misspelled keys, delete those from sequence_keys"
+	}
 
 	switch {
 	case c.Count == 0 && d.suspension.isFromRestore():
@@ -266,8 +275,8 @@ func (j *keysJob) reportDoubts(c *comparison) {
 
 	case c.matched == 0 || d.isSuspended():
 		j.evidence.doubt("the queries do not return %s of the %s in sequence_keys%s, which may therefore repeat numbers. "+
-			"Check that they return each key exactly as the application passes it",
-			humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"), examples(c.unreturned))
+			"Check that they return each key exactly as the application passes it%s",
+			humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"), examples(c.unreturned), ifMisspelled)
 	}
 }
 

@@ -37,6 +37,7 @@ func (j *ordinaryJob) validate(ctx context.Context) (err error) {
 		return err
 	}
 
+	j.ledger = j.sequence.ledger
 	want := shape{columns: []string{"ID"}, useless: uselessAggregates(j.sequence)}
 	if j.evidence, err = j.run.describe(ctx, j.Result, j.entry.ordinary, want); err != nil {
 		return err
@@ -215,15 +216,15 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	hasCounted := j.before.IsCalled && d.values != "time" // A time-ordered sequence follows the clock.
 
 	switch {
+	case j.wasHeld() && !j.hasOwnID():
+		j.run.markEstimated(j.Result)
 	case j.StoredID != nil:
 		// The queries have returned an ID.
-	case j.wasHeld():
-		j.run.markEstimated(j.Result)
 	case j.run.onHold:
 		// The operator has resumed the sequence.
 	case j.entry.ordinary == nil, hasGenerator, !hasCounted:
 		// No IDs are expected, or a generator shows the position.
-	case j.run.Check && d.isIdle(ctx):
+	case (j.run.Check || j.run.Resume) && d.isIdle(ctx):
 		// A restore moves unused sequences too, and every later check would warn about them.
 	default:
 		e.warn("the sequence is %s, but the queries return no IDs. Unless it has never been used, or its rows were deleted, check that they read the right tables",
@@ -234,8 +235,7 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 		return
 	}
 
-	d.notes[wasUncalled] = !j.before.IsCalled || d.earlier[wasUncalled]
-	if d.notes[wasUncalled] && !hasGenerator && d.values == "" {
+	if j.ledger.remember(wasUncalled, !j.before.IsCalled) && !hasGenerator && d.values == "" {
 		e.warnAboutUnknownGenerator()
 	}
 
@@ -244,6 +244,14 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	} else {
 		e.warnAboutRelatives(ctx, d.Params, j.predict())
 	}
+}
+
+// hasOwnID reports whether the queries have returned an ID that the counter can have reached. One before START is older
+// than the sequence, or comes from an expression such as coalesce(max(id), 0).
+func (j *ordinaryJob) hasOwnID() bool {
+	p := j.sequence.Params
+	isEarly := func(value int64) bool { return isAhead(p, after(value), p.Start) }
+	return j.StoredID != nil && (!isEarly(*j.StoredID) || isEarly(j.before.LastValue) || j.sequence.values == "shuffled")
 }
 
 // advance calls seqd even if the sequence is past the IDs, because that makes sessions and nodes discard their caches.
@@ -290,20 +298,8 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 			g, g.last)
 	}
 
-	late := stored.furthest
-	if late == nil || !isAhead(d.Params, stored.seqd, late.position) {
-		return nil
-	}
-
-	afterMargin := sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd))
-	if !j.run.Resume || isAhead(d.Params, afterMargin, late.position) {
+	if late := stored.furthest; late != nil && isAhead(d.Params, stored.seqd, late.position) {
 		return j.run.stillWritten(fmt.Sprintf("the ID %d is new", late.id))
-	}
-
-	e.doubt("the ID %d was stored during this run. Stop all applications that still have IDs of the old cluster, and that cluster",
-		late.id)
-	for _, name := range j.databases { // Such an application can hold IDs of any sequence.
-		j.run.sources[name].doubted = true
 	}
 
 	return nil

@@ -48,6 +48,12 @@ func (c *comparison) noteStored(r record) {
 // noteAge sets the age from a finished comparison.
 func (j *keysJob) noteAge(ctx context.Context, c *comparison) (err error) {
 	d := j.sequence
+	suspected := j.run.suspectsOutdated()
+	if suspected && c.matched == 0 && d.keys > 0 { // The keys may be misspelled instead of new.
+		j.age = age{unknown: true}
+		return nil
+	}
+
 	j.age = age{mayBeNewer: c.Count > 0}
 	if c.Count == 0 || c.Ahead > 0 {
 		return nil
@@ -55,7 +61,7 @@ func (j *keysJob) noteAge(ctx context.Context, c *comparison) (err error) {
 
 	// An earlier run that has loaded newer numbers has also ended the staleness. So has the operator's resuming of the
 	// sequence, which must not end the doubt about the others.
-	stale := j.run.wasOutdated()
+	stale := suspected
 	if !stale && d.suspension.isFromRestore() {
 		stale, err = d.hasStaleKeys(ctx)
 	}
@@ -76,39 +82,40 @@ func (j *rowsJob) noteAge(c *comparison) {
 	}
 }
 
-// noteAge sets the age from the furthest stored ID. A counter that equals it may have received it from an earlier run.
+// noteAge sets the age from the furthest stored ID. A counter that equals it may have received it from an earlier run,
+// and one that a run has resumed is past it by the margin.
 func (j *ordinaryJob) noteAge() {
 	if j.goal == nil {
 		return
 	}
 
 	isPast := isAhead(j.sequence.Params, after(j.goal.position), j.before.LastValue)
-	j.age = age{mayBeNewer: !isPast, unknown: isPast}
+	wasResumed := j.run.onHold && !j.isSuspended() && !j.run.suspectsOutdated()
+	j.age = age{mayBeNewer: !isPast || wasResumed, unknown: isPast}
 }
 
-// wasOutdated reports whether the previous run has doubted any sequence of the file for this reason.
-func (r *run) wasOutdated() bool {
-	return slices.ContainsFunc(r.report.Results, func(result *Result) bool {
-		return result.sequence != nil && result.sequence.earlier[wasOutdated]
-	})
+// suspectsOutdated reports whether an earlier run has doubted any entry of the file for this reason.
+func (r *run) suspectsOutdated() bool {
+	if r.outdated == nil {
+		r.outdated = new(slices.ContainsFunc(r.report.Results, func(result *Result) bool {
+			return result.hasNote(wasOutdated)
+		}))
+	}
+	return *r.outdated
 }
 
 // doubtIfOutdated is called once all jobs have read their IDs. The doubt applies to every job that reads one of the
-// databases with the older numbers.
+// databases with the older numbers. It lasts until a run reads numbers that are not older.
 func (r *run) doubtIfOutdated() {
-	results := r.report.Results
-	mayBeNewer := func(result *Result) bool { return result.age.mayBeNewer || result.failed() }
-	if slices.ContainsFunc(results, mayBeNewer) {
-		return
-	}
-
-	var labels []string
 	var older, muchOlder, keys int64
-	var unknown bool
+	var mayBeNewer, unknown bool
+	var labels []string
 	databases := map[string]bool{}
-	for _, result := range results {
+
+	for _, result := range r.report.Results {
+		mayBeNewer = mayBeNewer || result.age.mayBeNewer
+		unknown = unknown || result.age.unknown
 		if result.age.unknown {
-			unknown = true
 			continue
 		}
 
@@ -123,23 +130,46 @@ func (r *run) doubtIfOutdated() {
 		}
 	}
 
-	isLikely := !unknown || muchOlder > keys/2
-	if older == 0 || !isLikely {
-		return
+	const advice = "Check that the file names the applications' current databases. " +
+		"If it names an outdated copy, IDs will repeat, so correct it, and run the command again"
+	readsOlder := func(result *Result) bool {
+		return slices.ContainsFunc(result.databases, func(name string) bool { return databases[name] })
 	}
 
-	r.report.warnAbout(phrase.List(labels, ", "),
-		"no stored ID is known to be newer than the restored data, which is past the stored numbers of %s. "+
-			"Check that the file names the applications' current databases. "+
-			"If it names an outdated copy, IDs will repeat, so correct it, and run the command again",
-		phrase.GroupedCount(older, "key"))
+	switch isLikely := older > 0 && (!unknown || muchOlder > keys/2); {
+	case mayBeNewer:
+		r.forgetOutdated()
+	case r.report.hasFailedJob(): // Its IDs may be newer.
+	case isLikely:
+		r.markOutdated(readsOlder)
+		r.report.warnAbout(phrase.List(labels, ", "), "no stored ID is known to be newer than the restored data, "+
+			"which is past the stored numbers of %s. "+advice, phrase.GroupedCount(older, "key"))
+	case keys > 0:
+		r.forgetOutdated()
+	case r.suspectsOutdated():
+		labels = r.markOutdated(func(result *Result) bool { return result.hasNote(wasOutdated) })
+		r.report.warnAbout(phrase.List(labels, ", "), "an earlier run has read IDs that were older than the restored data, "+
+			"and this one has read no newer ones. "+advice)
+	}
+}
 
-	for _, result := range results {
-		if slices.ContainsFunc(result.databases, func(name string) bool { return databases[name] }) {
+// markOutdated doubts the jobs that meet a condition, and returns their labels.
+func (r *run) markOutdated(applies func(*Result) bool) (labels []string) {
+	for _, result := range r.report.Results {
+		if applies(result) {
 			r.markDoubted(result)
-			if result.sequence != nil {
-				result.sequence.notes[wasOutdated] = true
-			}
+			result.ledger.remember(wasOutdated, true)
+			labels = append(labels, result.label)
+		}
+	}
+
+	return labels
+}
+
+func (r *run) forgetOutdated() {
+	for _, result := range r.report.Results {
+		if result.hasNote(wasOutdated) {
+			delete(result.ledger.notes, wasOutdated)
 		}
 	}
 }

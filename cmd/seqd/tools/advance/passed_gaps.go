@@ -71,6 +71,8 @@ func describeNumber(r record) string {
 	return fmt.Sprintf("the number %d of key %s", r.Number, quoteKey(r.Key))
 }
 
+func (c *comparison) seeksPassedGaps() bool { return c.gaps == FillGaps || c.hadPassedGap }
+
 // checkPassed notes the first number that seqd has passed although no document has it, between the previous document
 // and a position.
 //
@@ -79,7 +81,7 @@ func describeNumber(r record) string {
 func (c *comparison) checkPassed(previous record, to sequence.State) {
 	s := &c.series
 	p := c.params
-	if c.gaps != FillGaps || !s.remembers {
+	if !c.seeksPassedGaps() || !s.remembers {
 		return
 	}
 
@@ -117,7 +119,7 @@ func (c *comparison) noteOldest() {
 	}
 
 	hasEarlierNumbers := c.exists && (!s.remembers || isAhead(p, after(p.Start), s.earliest))
-	if c.gaps != FillGaps || !s.hasFilled || !hasEarlierNumbers {
+	if !c.seeksPassedGaps() || !s.hasFilled || !hasEarlierNumbers {
 		return
 	}
 

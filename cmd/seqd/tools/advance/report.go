@@ -28,12 +28,13 @@ type Report struct {
 	Warnings    []string    `json:"warnings,omitempty"`
 	Error       string      `json:"error,omitempty"` // a failure that does not belong to one result
 
-	check, resume bool
-	command       string   // see Options.Command
-	unlisted      []string // the elements of Suspended that are not in the file
-	wouldEndHold  bool     // in a dry run
-	read          bool     // whether the run has read all stored IDs
-	changing      bool     // whether the run has started to change seqd
+	check, resume  bool
+	command        string   // see Options.Command
+	unlistedTables []string // tables that are not in the file, and whose counters an earlier run has doubted
+	unlisted       []string // the elements of Suspended that are not in the file
+	wouldEndHold   bool     // in a dry run
+	read           bool     // whether the run has read all stored IDs
+	changing       bool     // whether the run has started to change seqd
 	// closing holds the elements of Warnings that are printed last, because they concern the run's assignments.
 	closing []string
 }
@@ -58,16 +59,17 @@ type Result struct {
 	Kind     string `json:"kind"`     // plain, time, shuffled, counters, gapless or row; "" if that is unknown
 	Findings
 	Resumed bool   `json:"resumed,omitempty"`
+	InDoubt bool   `json:"in_doubt,omitempty"`
 	Error   string `json:"error,omitempty"`
 
 	label     string      // the name as the file would spell it
 	sequence  *definition // nil for counters in rows, and before validation
+	ledger    *ledger     // nil before validation
 	databases []string    // the application's databases that its queries read
 	age       age         // for run.doubtIfOutdated
 
 	readNoID  bool // whether the position is only an estimate
 	needsSkip bool // whether it has counters per key, none of which was read
-	holdsRows bool // whether a doubt about its counters in rows keeps the hold
 
 	passedGaps      passedGaps // for Report.warnAboutAssignments
 	mayHaveAssigned bool       // whether the job has started to load its assignments
@@ -251,6 +253,8 @@ func (r *Report) conclusion() string {
 		return `seqd is behind the stored IDs, and can return duplicates. Stop its clients, and see "Stored IDs are ahead" in docs/advance.md.`
 	case r.check && !r.Complete():
 		return "The check is incomplete."
+	case r.check && slices.ContainsFunc(r.Results, func(result *Result) bool { return result.hasNote(begun) }):
+		return "No stored ID is ahead of seqd, but a run without --check has yet to resolve its doubts or errors."
 	case r.DryRun:
 		return "Nothing was changed. " + r.prediction()
 	case !r.Complete():
@@ -325,6 +329,10 @@ func (r *Report) stillSuspended() string {
 	if r.unlisted != nil {
 		sentences = append(sentences, "These sequences are not in the file, and stay suspended: "+
 			strings.Join(r.unlisted, ", ")+". Add them, and run the command again.")
+	}
+	if r.unlistedTables != nil {
+		sentences = append(sentences, "These tables are not in the file, and an earlier run has doubted their counters: "+
+			strings.Join(r.unlistedTables, ", ")+". Add them, and run the command again.")
 	}
 
 	return strings.Join(sentences, " ")

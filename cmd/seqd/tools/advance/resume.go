@@ -68,7 +68,10 @@ func resumeJob(ctx context.Context, j job) error {
 }
 
 // keepsHold reports whether a doubt about the job keeps the hold from ending.
-func (r *Result) keepsHold() bool { return r.holdsRows || (r.isDoubted() && r.wasHeld()) }
+func (r *Result) keepsHold() bool { return r.holdsRows() || (r.isDoubted() && r.wasHeld()) }
+
+// holdsRows reports whether there is a doubt about the job's counters in rows.
+func (r *Result) holdsRows() bool { return r.isDoubted() && r.sequence == nil }
 
 // listDoubted reports the doubted sequences, and the statements that resume them.
 func (r *run) listDoubted() {
@@ -77,13 +80,18 @@ func (r *run) listDoubted() {
 		r.report.Suspended = append(r.report.Suspended, r.file.label(x.objectName))
 	}
 
-	r.report.HoldRemains = r.report.HoldRemains || slices.ContainsFunc(r.report.Results, (*Result).keepsHold)
+	for _, result := range r.report.Results {
+		result.InDoubt = result.isDoubted()
+		r.report.HoldRemains = r.report.HoldRemains || result.keepsHold()
+	}
+
 	if !r.DryRun {
 		r.report.Statements = statements(all)
 	}
 }
 
-// listUnlisted reports the suspended sequences that are not in the file. It returns the file's own database.
+// listUnlisted reports the suspended sequences and the doubted tables that are not in the file. It returns the file's
+// own database.
 func (r *run) listUnlisted(ctx context.Context) (*target, error) {
 	home, err := r.target(ctx, r.file.database)
 	if err != nil {
@@ -94,7 +102,16 @@ func (r *run) listUnlisted(ctx context.Context) (*target, error) {
 	for _, e := range r.file.sequences {
 		listed[e.objectName] = true
 	}
+	for _, e := range r.file.rows {
+		listed[e.objectName] = true
+	}
 
+	addTable := func(name objectName) {
+		if !listed[name] {
+			r.report.HoldRemains = true
+			r.report.unlistedTables = append(r.report.unlistedTables, r.file.label(name))
+		}
+	}
 	add := func(name objectName, s suspension) {
 		if !listed[name] {
 			r.report.HoldRemains = r.report.HoldRemains || s.cause == "held"
@@ -103,7 +120,13 @@ func (r *run) listUnlisted(ctx context.Context) (*target, error) {
 		}
 	}
 
-	err = r.eachDatabase(ctx, home, func(t *target) error { return t.eachSuspended(ctx, add) })
+	err = r.eachDatabase(ctx, home, func(t *target) error {
+		if err := t.eachSuspended(ctx, add); err != nil || !r.onHold {
+			return err
+		}
+		return t.eachDoubtedTable(ctx, addTable)
+	})
+
 	return home, err
 }
 

@@ -67,6 +67,9 @@ func (j *rowsJob) validate(ctx context.Context) (err error) {
 	}
 
 	j.prepareSQL(types)
+	if j.ledger, err = j.target.tableLedger(ctx, e.objectName); err != nil {
+		return err
+	}
 
 	want := shape{useless: []string{"min"}}
 	for _, column := range e.key {
@@ -154,7 +157,7 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 	for _, doubt := range c.doubts {
 		j.evidence.doubt("%s", doubt)
 	}
-	if j.run.onHold {
+	if j.ledger.blocked {
 		if err := j.doubtUnreturned(ctx, c); err != nil {
 			return err
 		}

@@ -15,7 +15,8 @@ import (
 // have placeholders instead of the numbers, because only the operator knows how far a sequence may have been used.
 //
 // Invariant: only a run that has advanced every job prints them. After a dry run or a failure, they would resume
-// sequences that are behind the stored IDs.
+// sequences that are behind the stored IDs. For the same reason, a statement affects only the sequences of its own
+// database that such a run has left suspended. It does nothing in a later restore, or if it runs twice.
 
 // Statement is a statement that resumes doubted sequences.
 type Statement struct {
@@ -40,7 +41,7 @@ func (r *run) resumptions() (all []*resumption) {
 	bySequence := map[*definition]*resumption{}
 	for _, j := range r.jobs {
 		d := j.result().sequence
-		if d == nil || !d.notes[doubted] {
+		if d == nil || !d.ledger.doubted {
 			continue
 		}
 
@@ -54,7 +55,11 @@ func (r *run) resumptions() (all []*resumption) {
 		switch j := j.(type) {
 		case *ordinaryJob:
 			at := j.predict()
-			x.skipsCounter = d.ValuesLeft(at) > 1 // seqd.resume rejects a skip to the limit.
+			if d.ValuesLeft(at) <= 1 { // seqd.resume rejects a skip to the limit.
+				continue
+			}
+
+			x.skipsCounter = true
 			x.valuesLeft = j.valuesLeft(at)
 			x.margin = j.margin(at)
 			if r.Margin == nil || x.margin < *r.Margin {
@@ -96,19 +101,18 @@ func statements(all []*resumption) (list []Statement) {
 	return list
 }
 
-// statement returns the statement for sequences that agree in their database and in skipsKeys. It affects only those
-// that are still suspended, so it is safe to run twice.
+// statement returns the statement for sequences that agree in their database and in skipsKeys.
 func statement(all []*resumption) Statement {
 	s := Statement{Database: all[0].database, SkipsKeys: all[0].skipsKeys}
 
 	slices.SortStableFunc(all, func(a, b *resumption) int {
-		return cmp.Or(cmp.Compare(b.margin, a.margin), strings.Compare(b.skip(), a.skip()))
+		return compareLines(b, a)
 	})
 
 	var branches []string
 	for len(all) > 0 {
 		n := 1
-		for n < len(all) && all[n].skip() == all[0].skip() {
+		for n < len(all) && compareLines(all[n], all[0]) == 0 {
 			n++
 		}
 
@@ -123,9 +127,18 @@ func statement(all []*resumption) Statement {
 	}
 
 	s.SQL = fmt.Sprintf("SELECT count(seqd.resume(sequence, skip, key_skip => %s)) AS resumed FROM (\n  %s\n"+
-		") s (skip, sequence) JOIN seqd.suspended_sequences USING (sequence);",
-		keySkip, strings.Join(branches, "\n  UNION ALL "))
+		") s (skip, sequence) WHERE current_database() = %s AND seqd.doubts(sequence) LIKE '%s%%';",
+		keySkip, strings.Join(branches, "\n  UNION ALL "), pgsql.Literal(s.Database), advanced)
 	return s
+}
+
+// ampleRoom is the number of remaining values from which a counter gets the whole default margin.
+const ampleRoom = defaultMargin * marginShare
+
+// compareLines orders sequences by their room and their margin. It returns 0 for those that can share an N.
+func compareLines(a, b *resumption) int {
+	room := func(x *resumption) uint64 { return powerOfTenUpTo(min(x.valuesLeft, ampleRoom)) }
+	return cmp.Or(cmp.Compare(room(a), room(b)), cmp.Compare(a.margin, b.margin), strings.Compare(a.skip(), b.skip()))
 }
 
 // skip returns the expression for the skip of the ordinary counter.
@@ -163,7 +176,7 @@ func branch(all []*resumption) string {
 	}
 
 	text := fmt.Sprintf("SELECT %s, unnest(ARRAY[%s]::regclass[])", all[0].skip(), names)
-	if all[0].skipsCounter && fewest < defaultMargin*marginShare {
+	if all[0].skipsCounter && fewest < ampleRoom {
 		text += " -- There is room for only " + phrase.GroupedCount(int64(fewest), "value") + "."
 	}
 
@@ -186,23 +199,23 @@ func (r *Report) nextSteps() string {
 		fmt.Fprintf(&b, "\nIn database %s, run:\n\n%s", pgsql.Identifier(s.Database), indent(s.SQL))
 	}
 
-	holdsRows := slices.ContainsFunc(r.Results, func(result *Result) bool { return result.holdsRows })
+	holdsRows := slices.ContainsFunc(r.Results, (*Result).holdsRows)
 	if holdsRows {
 		b.WriteString("\nIf a counter in a row may be too low, raise it with UPDATE, as a superuser.\n")
 	}
 
 	// Another run would have the same doubts about rows.
-	onlyHoldRemains := r.resume && r.HoldRemains && len(r.unlisted) == 0
+	isComplete := len(r.unlisted)+len(r.unlistedTables) == 0
 	switch {
-	case onlyHoldRemains && (holdsRows || r.command == ""):
-		b.WriteString("\nThen end the hold:\n\n" + indent("SELECT seqd.end_hold();"))
 	case r.resume && !r.HoldRemains:
+	case r.resume && isComplete && (holdsRows || r.command == ""):
+		b.WriteString("\nThen end the hold:\n\n" + indent("SELECT seqd.end_hold();"))
 	case r.command == "":
 		b.WriteString("\nThen run the command again, with --resume.\n")
-	case r.HoldRemains:
+	case r.HoldRemains && isComplete && !holdsRows:
 		b.WriteString("\nThen end the hold:\n\n" + indent(r.command))
 	default:
-		b.WriteString("\nThen resume any others:\n\n" + indent(r.command))
+		b.WriteString("\nThen continue:\n\n" + indent(r.command))
 	}
 
 	return b.String()
@@ -211,13 +224,18 @@ func (r *Report) nextSteps() string {
 // explainSkips returns the lines that say how to complete the statements.
 func (r *Report) explainSkips() string {
 	text := "seqd cannot check that this is safe.\n"
-	if slices.ContainsFunc(r.Statements, func(s Statement) bool { return s.skipsCounters }) {
+	skipsCounters := slices.ContainsFunc(r.Statements, func(s Statement) bool { return s.skipsCounters })
+	skipsKeys := slices.ContainsFunc(r.Statements, func(s Statement) bool { return s.SkipsKeys })
+	if skipsCounters {
 		text += "Replace each N with more values than any sequence beside it can have returned since the data was saved, " +
 			"or with 0 if they were not used.\n"
 	}
-	if slices.ContainsFunc(r.Statements, func(s Statement) bool { return s.SkipsKeys }) {
+	if skipsKeys {
 		text += "Replace K with more values than the busiest key can have returned since the data was saved, " +
-			"which leaves a gap in every key, or with 0 if you have moved the keys already.\n"
+			"which leaves a gap in every key, or with 0 if no key was used or you have moved them already.\n"
+	}
+	if skipsCounters || skipsKeys {
+		text += "Skipped values count as returned. If you have restored this data before, add what was skipped then.\n"
 	}
 
 	for _, kind := range []struct{ name, advice string }{

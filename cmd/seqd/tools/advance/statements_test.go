@@ -66,9 +66,10 @@ func TestStatementOfEachKind(t *testing.T) {
 		"time": {"WITH (values = time); SELECT setval('s', 1::int8 << 62)",
 			noQueries, next + " - (1::int8 << 62) > 1000100", "t"},
 
-		"counters":        {oneKey, fmt.Sprintf(keyed, "counters", "none", "none"), nextOfAll, "111 101 1"},
-		"unused counters": {"", fmt.Sprintf(keyed, "counters", "none", "none"), nextOfAll, "1 1 1"},
-		"gapless":         {oneKey, fmt.Sprintf(keyed, "gapless", "none", "none"), nextOfAll, "11 1 1"},
+		"counters":      {oneKey, fmt.Sprintf(keyed, "counters", "none", "none"), nextOfAll, "111 101 1"},
+		"lost counters": {"", fmt.Sprintf(keyed, "counters", "none", "none"), nextOfAll, "101 101 1"},
+		"empty table":   {"", fmt.Sprintf(keyed, "counters", "none", `{a: "SELECT 'k', 1 WHERE false"}`), nextOfAll, "1 1 1"},
+		"gapless":       {oneKey, fmt.Sprintf(keyed, "gapless", "none", "none"), nextOfAll, "11 1 1"},
 		"both kinds of calls": {oneKey, fmt.Sprintf(keyed, "gapless", `{a: "SELECT 5"}`, "none"),
 			nextOfAll, "11 1 1000106"},
 	} {
@@ -153,4 +154,31 @@ func TestFailedRunPrintsNoStatement(t *testing.T) {
 	if l.paste(report, 0) > 0 || report.Found() {
 		t.Errorf("the output is:\n%s", l.output(report))
 	}
+}
+
+// A statement resumes nothing that its own run has not advanced.
+func TestStatementInTheWrongPlace(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE s")
+	l.sql(l.ids, "CREATE DATABASE other")
+	other := strings.Replace(l.ids, "/postgres?", "/other?", 1)
+	l.sql(other, "CREATE SEQUENCE s")
+	l.seqd.Hold()
+
+	report := l.wantDoubt(resuming(), plain("s", noIDs)+plain("other.public.s", noIDs))
+	sql := placeholder.ReplaceAllString(report.Statements[1].SQL, "$1 0")
+	if got := l.sql(other, sql); got != "[[0]]" {
+		t.Errorf("in another database, the statement returns %s", got)
+	}
+
+	l.run(resuming(), plain("s", "SELECT 5")+plain("absent", noIDs), "has resumed nothing")
+	l.want(sql, "[[0]]")
+}
+
+func TestNarrowSequencesHaveTheirOwnLines(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE wide CYCLE; CREATE SEQUENCE narrow MAXVALUE 50")
+	l.seqd.Hold()
+
+	l.wantDoubt(resuming(), "  wide: {keys: none, queries: none}\n"+plain("narrow", noIDs),
+		"SELECT N, unnest(ARRAY['public.wide']::regclass[])\n",
+		"SELECT N, unnest(ARRAY['public.narrow']::regclass[]) -- There is room for only 50 values.")
 }
