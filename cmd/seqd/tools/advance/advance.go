@@ -77,7 +77,7 @@ type run struct {
 	jobs    []job
 
 	onHold     bool  // whether the cluster was on hold at the start
-	outdated   *bool // the result of suspectsOutdated, once it is known
+	outdated   int64 // the largest ledger.outdated of the file's entries at the start
 	readFailed bool  // whether a job has failed for another reason than a refusal
 	silent     error // set once seqd has not answered
 	keyGrowth  int64 // key memory that the jobs so far will use, in bytes
@@ -132,6 +132,7 @@ func (r *run) execute(ctx context.Context) {
 	}
 
 	r.phase(ctx, r.jobs, "", job.validate)
+	r.recallOutdated()
 	if r.Check {
 		r.phase(ctx, r.jobs, "checking ", r.check)
 		return

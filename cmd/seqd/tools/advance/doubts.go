@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"seqd/cmd/seqd/tools/pgclient"
@@ -23,14 +24,16 @@ import (
 type note string
 
 const (
-	advanced    note = "advanced" // The last run was complete. The printed statements require this word first.
+	advanced    note = "advanced" // The last run that has begun was complete. The statements need this word first.
 	begun       note = "begun"    // A run has started to make changes.
 	wasUncalled note = "uncalled" // The ordinary counter was unused before the first run.
 	wasKeyless  note = "keyless"  // The sequence had no keys before the first run, and had not lost any.
 	filledFirst note = "oldest"   // A run has assigned the numbers before the oldest document of a key.
 	passedGap   note = "gap"      // seqd has passed a number that no document had.
-	wasOutdated note = "outdated" // The stored IDs were older than the restored data.
 )
+
+// outdatedPrefix precedes ledger.outdated in the stored text.
+const outdatedPrefix = "outdated="
 
 // ledger holds what the runs know about a sequence, or about a table with counters.
 type ledger struct {
@@ -39,6 +42,7 @@ type ledger struct {
 	blocked  bool       // whether the sequence is suspended, or the table is in a cluster on hold
 	doubted  bool       // whether this run has a doubt; it implies blocked
 	notes    map[note]bool
+	outdated int64  // number of keys and rows in a run whose stored IDs were older than the restored data, or 0
 	stored   string // the notes that seqd has
 }
 
@@ -51,7 +55,11 @@ func (l *ledger) load(text string) {
 	l.blocked = true
 	l.stored = text
 	for word := range strings.FieldsSeq(text) {
-		l.notes[note(word)] = true
+		if number, found := strings.CutPrefix(word, outdatedPrefix); found {
+			l.outdated, _ = strconv.ParseInt(number, 10, 64) // Only store writes it.
+		} else {
+			l.notes[note(word)] = true
+		}
 	}
 }
 
@@ -68,6 +76,9 @@ func (l *ledger) store(ctx context.Context) error {
 	var words []string
 	for _, n := range slices.Sorted(maps.Keys(l.notes)) {
 		words = append(words, string(n))
+	}
+	if l.outdated > 0 {
+		words = append(words, outdatedPrefix+strconv.FormatInt(l.outdated, 10))
 	}
 
 	text := strings.Join(words, " ")
@@ -111,6 +122,7 @@ func (r *run) noteCompletion(j job, ctx context.Context) error {
 		return nil // Resuming removes the notes.
 	default:
 		clear(l.notes)
+		l.outdated = 0
 	}
 
 	return l.store(ctx)

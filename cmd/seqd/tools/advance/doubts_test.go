@@ -160,6 +160,7 @@ func TestDetourKeepsADoubt(t *testing.T) {
 		oneKey   = "; INSERT INTO sequence_keys VALUES ('s', 'x', 10)"
 	)
 	withGap := documents("s", "VALUES ('a', 1), ('c', 3)")
+	idle := keyed("idle", "('x', 1)")
 
 	for name, c := range map[string]struct {
 		options, entries, warning string
@@ -173,6 +174,8 @@ func TestDetourKeepsADoubt(t *testing.T) {
 			keyed("s", "('X', 5)"), "DELETE FROM sequence_keys WHERE key = 'X'", ""},
 		"fewer entries": {oneKey + "; CREATE SEQUENCE p; SELECT setval('p', 5000)",
 			keyed("s", "('x', 5)") + plain("p", "SELECT 5"), "may repeat: s, p.", plain("p", "SELECT 5"), "", ""},
+		"only idle keys": {oneKey + "; CREATE SEQUENCE idle; INSERT INTO sequence_keys VALUES ('idle', 'x', 1)",
+			keyed("s", "('x', 5)") + idle, "may repeat: s, idle.", idle, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newFixture(t, "CREATE SEQUENCE s "+c.options)

@@ -94,18 +94,23 @@ func (j *ordinaryJob) noteAge() {
 	j.age = age{mayBeNewer: !isPast || wasResumed, unknown: isPast}
 }
 
-// suspectsOutdated reports whether an earlier run has doubted any entry of the file for this reason.
-func (r *run) suspectsOutdated() bool {
-	if r.outdated == nil {
-		r.outdated = new(slices.ContainsFunc(r.report.Results, func(result *Result) bool {
-			return result.hasNote(wasOutdated)
-		}))
+// recallOutdated is called once all jobs have been validated.
+func (r *run) recallOutdated() {
+	for _, result := range r.report.Results {
+		if result.wasOutdated() {
+			r.outdated = max(r.outdated, result.ledger.outdated)
+		}
 	}
-	return *r.outdated
 }
 
+// suspectsOutdated reports whether an earlier run has doubted any entry of the file for this reason.
+func (r *run) suspectsOutdated() bool { return r.outdated > 0 }
+
+func (r *Result) wasOutdated() bool { return r.ledger != nil && r.ledger.outdated > 0 }
+
 // doubtIfOutdated is called once all jobs have read their IDs. The doubt applies to every job that reads one of the
-// databases with the older numbers. It lasts until a run reads numbers that are not older.
+// databases with the older numbers. It lasts until a run reads numbers that are not older. Unless one is newer, that
+// run must compare at least as many keys, because idle keys have the same numbers in an outdated copy.
 func (r *run) doubtIfOutdated() {
 	var older, muchOlder, keys int64
 	var mayBeNewer, unknown bool
@@ -141,24 +146,24 @@ func (r *run) doubtIfOutdated() {
 		r.forgetOutdated()
 	case r.report.hasFailedJob(): // Its IDs may be newer.
 	case isLikely:
-		r.markOutdated(readsOlder)
+		r.markOutdated(readsOlder, keys)
 		r.report.warnAbout(phrase.List(labels, ", "), "no stored ID is known to be newer than the restored data, "+
 			"which is past the stored numbers of %s. "+advice, phrase.GroupedCount(older, "key"))
-	case keys > 0:
+	case keys >= r.outdated:
 		r.forgetOutdated()
-	case r.suspectsOutdated():
-		labels = r.markOutdated(func(result *Result) bool { return result.hasNote(wasOutdated) })
+	default:
+		labels = r.markOutdated((*Result).wasOutdated, keys)
 		r.report.warnAbout(phrase.List(labels, ", "), "an earlier run has read IDs that were older than the restored data, "+
 			"and this one has read no newer ones. "+advice)
 	}
 }
 
-// markOutdated doubts the jobs that meet a condition, and returns their labels.
-func (r *run) markOutdated(applies func(*Result) bool) (labels []string) {
+// markOutdated doubts the jobs that meet a condition, and returns their labels. The run has compared that many keys.
+func (r *run) markOutdated(applies func(*Result) bool, keys int64) (labels []string) {
 	for _, result := range r.report.Results {
 		if applies(result) {
 			r.markDoubted(result)
-			result.ledger.remember(wasOutdated, true)
+			result.ledger.outdated = max(r.outdated, keys)
 			labels = append(labels, result.label)
 		}
 	}
@@ -168,8 +173,8 @@ func (r *run) markOutdated(applies func(*Result) bool) (labels []string) {
 
 func (r *run) forgetOutdated() {
 	for _, result := range r.report.Results {
-		if result.hasNote(wasOutdated) {
-			delete(result.ledger.notes, wasOutdated)
+		if result.wasOutdated() {
+			result.ledger.outdated = 0
 		}
 	}
 }
