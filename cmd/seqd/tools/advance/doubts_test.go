@@ -36,7 +36,7 @@ func TestDoubtLastsUntilItsCauseIsGone(t *testing.T) {
 
 	for name, c := range map[string]struct{ options, wrong, warning, remedy, right string }{
 		"no ID":           {"", plain("s", noIDs), "only an estimate", "", plain("s", noIDs, "SELECT 5")},
-		"ID before START": {"START 100", plain("s", "SELECT 0"), "only an estimate", "", plain("s", "SELECT 100")},
+		"ID before START": {"START 100", plain("s", "SELECT 0"), "is before START", "", plain("s", "SELECT 100")},
 		"LIMIT":           {"", plain("s", "SELECT 5 LIMIT 1"), "no ORDER BY", "", plain("s", "SELECT 5 ORDER BY 1 LIMIT 1")},
 		"retain without keys": {"WITH (retain = '2d')", plain("s", "SELECT 5"), "the option retain",
 			"ALTER SEQUENCE s RESET (retain)", plain("s", "SELECT 5")},

@@ -218,6 +218,9 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	switch {
 	case j.wasHeld() && !j.hasOwnID():
 		j.run.markEstimated(j.Result)
+		if j.StoredID != nil {
+			j.Found += ", ignored because it is before START"
+		}
 	case j.StoredID != nil:
 		// The queries have returned an ID.
 	case j.run.onHold:
