@@ -202,6 +202,11 @@ func TestDoubts(t *testing.T) {
 			warning: "acme.t.id in database a has the ID 800", want: 801,
 			remedy: edit("FROM t", "FROM t UNION ALL SELECT id FROM acme.t"),
 		},
+		"locked namesake": {
+			shop: namesake, prepare: begin("LOCK acme.t"),
+			warning: "acme.t: canceling statement due to lock timeout", want: 4,
+			remedy: func(x *trial) { x.writer.Exec("COMMIT") },
+		},
 		"old sequence in use": {
 			shop: queue, warning: "ALTER TABLE public.t ALTER id DROP DEFAULT;", want: 501,
 			remedy: func(x *trial) { x.eu.Exec(suggestedAlter.FindString(x.out)) },

@@ -293,7 +293,7 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 				id, err := other.findBetween(ctx, s.conn, p, from, end(p))
 				if s.conn.IsClosed() || pgclient.HasCode(err, "55P03", "57014") { // lock_not_available, query_canceled
 					warned = true
-					return fmt.Errorf("%s: %w", other.tableSQL(), err)
+					return fmt.Errorf("%s: %s", other.tableSQL(), explain(err))
 				}
 				if err == nil && id != nil {
 					warned = true
