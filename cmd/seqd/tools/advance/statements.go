@@ -16,7 +16,8 @@ import (
 //
 // Invariant: only a run that has advanced every job prints them. After a dry run or a failure, they would resume
 // sequences that are behind the stored IDs. For the same reason, a statement affects only the sequences of its own
-// database that such a run has left suspended. It does nothing in a later restore, or if it runs twice.
+// database that such a run has left suspended. It does nothing if it runs twice, or in a later restore of data that was
+// saved outside a hold.
 
 // Statement is a statement that resumes doubted sequences.
 type Statement struct {
