@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
+
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -146,6 +148,39 @@ func TestDoubtsNeedASkip(t *testing.T) {
 	dump.expect(dumpHeader, "")
 	dump.expect(setval, "")
 	c.expect("SELECT seqd.doubts(sequence) = '' FROM seqd.suspended_sequences", "[[t]]")
+}
+
+func TestDoubtsAboutATable(t *testing.T) {
+	const read = "SELECT '<' || seqd.doubts('t') || '>'"
+	c, other := startHeld(t, "CREATE ROLE owner; CREATE TABLE t (n int); ALTER TABLE t OWNER TO owner")
+
+	c.expect("BEGIN; SELECT seqd.set_doubts('t', 'undone'); ROLLBACK; "+read, "[[<>]]")
+	c.expect("SELECT seqd.set_doubts('t', repeat('x', 201))", "54000")
+	c.expect("SELECT seqd.set_doubts('t', 'why not')", "[[t]]")
+
+	other.expect("SET ROLE owner; "+read, "[[<why not>]]")
+	other.expect("SELECT seqd.set_doubts('t', '')", "42501")
+	other.expect("RESET ROLE; SET application_name = pg_dump; "+
+		"SELECT count(*) FROM pg_description WHERE objoid = 't'::regclass", "[[0]]")
+
+	c.expect("ALTER TABLE t ADD m int; ALTER TABLE t DROP n; ALTER TABLE t RENAME TO u; ALTER TABLE u RENAME TO t", "")
+	c.expect("COMMENT ON TABLE t IS NULL; TRUNCATE t; "+read, "[[<why not>]]")
+	c.expect("BEGIN; DROP TABLE t; CREATE TABLE t (); "+read, "[[<>]]")
+	c.expect("ROLLBACK; "+read, "[[<why not>]]")
+
+	// The counters of a copy are as doubtful as those of its template.
+	must.OK(t, other.conn.Close(t.Context()))
+	c.expect("CREATE DATABASE copy TEMPLATE postgres", "")
+	connect(t, c.server, "copy").expect(read, "[[<why not>]]")
+
+	c.expect("SELECT seqd.end_hold()", "[[t]]")
+	c.expect(read, "[[<>]]")
+	c.server.Hold()
+	c.expect(read, "[[<>]]")
+
+	c.expect("SELECT seqd.end_hold()", "[[t]]")
+	c.expect("SELECT seqd.set_doubts('t', 'late')", "[[f]]")
+	c.expect(read, "[[<>]]")
 }
 
 func TestSettingOnHold(t *testing.T) {

@@ -32,24 +32,24 @@ func start(t *testing.T) (a, b client) {
 	}
 	t.Cleanup(func() { _ = server.Close() })
 
-	connect := func() client {
-		config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=disable")
-		if err != nil {
-			t.Fatal(err)
-		}
+	return connect(t, server, "postgres"), connect(t, server, "postgres")
+}
 
-		notices := new(strings.Builder)
-		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices.WriteString(n.Message + "\n") }
-
-		conn, err := pgconn.ConnectConfig(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		return client{t, conn, server, notices}
+func connect(t *testing.T, server *sessiontest.Server, database string) client {
+	config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/" + database + "?sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	return connect(), connect()
+	notices := new(strings.Builder)
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices.WriteString(n.Message + "\n") }
+
+	conn, err := pgconn.ConnectConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return client{t, conn, server, notices}
 }
 
 // expect runs sql. The outcome must contain want, or must not be an error if want is empty. The outcome is the rows

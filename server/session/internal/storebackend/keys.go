@@ -2,6 +2,7 @@ package storebackend
 
 import (
 	"context"
+	"crypto/rand"
 
 	"seqd/engine"
 	"seqd/engine/counters"
@@ -47,7 +48,7 @@ func (b *Backend) Hold() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.store.SuspendKeys()
-	b.store.Hold(b.index, "hold")
+	b.store.Hold(b.index, rand.Text())
 }
 
 // KeyOverview returns what the metrics and the console show about keys and suspensions.
