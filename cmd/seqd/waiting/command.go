@@ -35,6 +35,16 @@ func Command(c *config.Serve, name string) string {
 	return strings.Join(words, " ")
 }
 
+// RestoreFile is like Command for the restore of a backup, with the placeholder FILE. A container cannot open the
+// operator's files, so it reads the backup from standard input.
+func RestoreFile(c *config.Serve) string {
+	command := Command(c, "restore")
+	if c.ExecPrefix == "" {
+		return command + " FILE"
+	}
+	return strings.Replace(command, " exec ", " exec -i ", 1) + " - <FILE"
+}
+
 // flags returns the settings that a command needs if the operator stops the server in order to paste it. Any client can
 // see them, so they do not include the archive's URL.
 func flags(c *config.Serve, command string) (words []string) {

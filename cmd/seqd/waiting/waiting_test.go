@@ -214,3 +214,14 @@ func TestCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestContainerRestoresFromStandardInput(t *testing.T) {
+	for prefix, want := range map[string]string{
+		"docker exec 01ab":               "docker exec -i 01ab seqd restore --data-dir /d - <FILE",
+		"kubectl exec -n shop seqd-1 --": "kubectl exec -i -n shop seqd-1 -- seqd restore --data-dir /d - <FILE",
+	} {
+		if got := RestoreFile(&config.Serve{ExecPrefix: prefix, DataDir: "/d"}); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -66,7 +66,7 @@ type Own struct {
 	// The remaining fields apply to an empty node.
 
 	Init       string // The command line of seqd init for this node.
-	Restore    string // The command line of seqd restore for this node, without the file.
+	Restore    string // The command line of seqd restore for this node, with a placeholder for the file.
 	BeforeInit string // What the operator must do first, or "".
 	Nearby     string // A data directory above or below Dir, or "".
 	Disturbed  error  // Why the directory can no longer be used without a restart, or nil.

@@ -1,7 +1,6 @@
 package founding
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -46,7 +45,7 @@ func (f Facts) nothingFound() Decision {
 		others += "If an archive has it, check that --archive names that database. "
 	}
 	lost := "If it is lost, " + hold.Restore + ": " +
-		`on one node, run "` + cmp.Or(f.Own.Restore, "seqd restore") + ` FILE", and then "seqd advance ids.yaml --resume". `
+		`on one node, run "` + f.Own.Restore + `", and then "seqd advance ids.yaml --resume". `
 	first := "If this is the first start, "
 	if f.Own.BeforeInit != "" {
 		first += f.Own.BeforeInit + ", and "
