@@ -101,7 +101,11 @@ func TestArchiveDroppedAfterRestore(t *testing.T) {
 		s.expect(`^1 .*holds the data of a cluster; nothing was changed.*--detach`, s.run(nil, restore...))
 		s.expect(`^0 .*DROP TABLE seqd_archive;.*--resume\n$`, s.run(nil, append(restore, "--detach")...))
 		s.expect(`^1 .*already holds a cluster`, s.run(nil, append(restore, "--detach")...))
-		s.await(`^2 .*drop the table seqd_archive`, func() string { return s.run(nil, advance...) })
+		for _, n := range s.nodes {
+			s.await(`^2 .*drop the table seqd_archive`, func() string { return s.seqd("health", "--node", n.peer) })
+			s.expect(`^2 .*drop the table seqd_archive`,
+				s.run(nil, "advance", "--draft", "postgres://postgres@"+n.sql+"/postgres?connect_timeout=5"))
+		}
 
 		s.dropWhenTold()
 		s.finishRestore(advance)

@@ -229,9 +229,10 @@ const (
 // Available reports whether this node can allocate values.
 func (b *Backend) Available() bool { return b.node.Available() }
 
-// waitLimit returns how long a request may wait for a leader in the node's current state.
+// waitLimit returns how long a request may wait for a leader in the node's current state. If the archive keeps a
+// starting node from serving, a login fails early too, so that its client shows the cause instead of a timeout.
 func (b *Backend) waitLimit() time.Duration {
-	if b.node.Stranded() {
+	if b.node.Stranded() || (!b.arrived.Load() && b.node.Health().Reason == peer.ReasonArchive) {
 		return b.maxWait / strandedDivisor
 	}
 	return b.maxWait + b.diskWait()

@@ -183,7 +183,11 @@ func (c *Conn) Warnings() []string {
 func connectError(shown connstring.Shown, timeout time.Duration, err error) error {
 	place := placeOf(shown)
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", place, pg.Severity, shown.Hide(pg.Message), pg.Code)
+		text := fmt.Sprintf("%s: %s: %s (SQLSTATE %s)", place, pg.Severity, shown.Hide(pg.Message), pg.Code)
+		if pg.Code == "57P03" && pg.Detail != "" { // cannot_connect_now; seqd's detail has the cause and the remedy.
+			text += ": " + strings.TrimSuffix(shown.Hide(pg.Detail), ".")
+		}
+		return errors.New(text)
 	}
 
 	text := shown.Hide(err.Error())
