@@ -69,6 +69,9 @@ func (s *archiveSite) dropWhenTold() {
 		if !strings.Contains(said, "may have later data") {
 			s.t.Errorf("a node does not say what the DROP TABLE loses: %s", said)
 		}
+		if strings.Count(said, " belongs to ") != 1 {
+			s.t.Errorf("a node describes the archive twice: %s", said)
+		}
 		if strings.Contains(said, "--from-archive") || strings.Contains(said, "#restore-procedure") {
 			s.t.Errorf("a node advises another restore: %s", said)
 		}

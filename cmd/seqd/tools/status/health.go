@@ -244,7 +244,10 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		}
 	}
 
-	h.addArchiveProblems(v.ArchiveProblems())
+	if v.ClusterID != "" || reason == "" { // The reason of an empty node includes any problem with its archive.
+		h.addArchiveProblems(v.ArchiveProblems())
+	}
+
 	atRisk := slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.DataAtRisk != "" })
 	if lostQuorum && !atRisk { // The procedure begins by stopping all nodes.
 		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Restore)
