@@ -30,6 +30,7 @@ const (
 	wasKeyless  note = "keyless"  // The sequence had no keys before the first run, and had not lost any.
 	filledFirst note = "oldest"   // A run has assigned the numbers before the oldest document of a key.
 	passedGap   note = "gap"      // seqd has passed a number that no document had.
+	readNewer   note = "newer"    // A run has read IDs that may be newer than the restored data.
 )
 
 // outdatedPrefix precedes ledger.outdated in the stored text.

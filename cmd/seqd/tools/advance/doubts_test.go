@@ -212,3 +212,26 @@ func TestMarginRaisesNoDoubt(t *testing.T) {
 	l.paste(l.wantDoubt(resuming(), entries, "may repeat: unused."), 0)
 	l.wantEnd(entries)
 }
+
+// The first run cannot compare the keys, and resumes p. That must not decide the second run's verdict about the copy.
+func TestResumedSequenceIsNoEvidence(t *testing.T) {
+	for name, c := range map[string]struct {
+		id       string
+		outdated bool
+	}{"outdated": {"SELECT 5", true}, "current": {"SELECT 9000", false}} {
+		t.Run(name, func(t *testing.T) {
+			l := newFixture(t, "CREATE SEQUENCE s; INSERT INTO sequence_keys VALUES ('s', 'x', 10); "+
+				"CREATE SEQUENCE p; SELECT setval('p', 5000)")
+			l.seqd.Hold()
+
+			p := plain("p", c.id)
+			l.wantDoubt(resuming(), p+"  s: {keys: counters, queries-without-key: none, queries: none}\n", "may repeat: s.")
+
+			report := l.run(resuming(), p+keyed("s", "('x', 5)"))
+			l.wantOutdated(report, c.outdated)
+			if report.HoldEnded == c.outdated {
+				t.Errorf("the output is:\n%s", l.output(report))
+			}
+		})
+	}
+}

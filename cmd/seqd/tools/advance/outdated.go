@@ -82,21 +82,25 @@ func (j *rowsJob) noteAge(c *comparison) {
 	}
 }
 
-// noteAge sets the age from the furthest stored ID. A counter that equals it may have received it from an earlier run,
-// and one that a run has resumed is past it by the margin.
+// noteAge sets the age from the furthest stored ID. A counter that equals it may have received it from an earlier run.
+// The margin of a resumed counter hides its age, so the verdict of the earlier run stands in for it.
 func (j *ordinaryJob) noteAge() {
 	if j.goal == nil {
 		return
 	}
 
 	isPast := isAhead(j.sequence.Params, after(j.goal.position), j.before.LastValue)
-	wasResumed := j.run.onHold && !j.isSuspended() && !j.run.suspectsOutdated()
-	j.age = age{mayBeNewer: !isPast || wasResumed, unknown: isPast}
+	wasNewer := j.run.onHold && !j.isSuspended() && j.run.readNewer && !j.run.suspectsOutdated()
+	j.age = age{mayBeNewer: !isPast || wasNewer, unknown: isPast}
 }
 
 // recallOutdated is called once all jobs have been validated.
 func (r *run) recallOutdated() {
+	r.readNewer = true
 	for _, result := range r.report.Results {
+		if isUnfinished := result.isSuspended() || result.hasNote(begun); isUnfinished && !result.hasNote(readNewer) {
+			r.readNewer = false
+		}
 		if result.wasOutdated() {
 			r.outdated = max(r.outdated, result.ledger.outdated)
 		}
@@ -144,6 +148,11 @@ func (r *run) doubtIfOutdated() {
 	switch isLikely := older > 0 && (!unknown || muchOlder > keys/2); {
 	case mayBeNewer:
 		r.forgetOutdated()
+		for _, result := range r.report.Results {
+			if result.ledger != nil {
+				result.ledger.notes[readNewer] = true
+			}
+		}
 	case r.report.hasFailedJob(): // Its IDs may be newer.
 	case isLikely:
 		r.markOutdated(readsOlder, keys)
