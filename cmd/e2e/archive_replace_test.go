@@ -107,7 +107,7 @@ func TestArchiveDroppedAfterRestore(t *testing.T) {
 		for _, n := range s.nodes {
 			s.await(`^2 .*drop the table seqd_archive`, func() string { return s.seqd("health", "--node", n.peer) })
 			s.expect(`^2 .*drop the table seqd_archive`,
-				s.run(nil, "advance", "--draft", "postgres://postgres@"+n.sql+"/postgres?connect_timeout=5"))
+				s.run(nil, "advance", "--draft", "postgres://postgres@"+n.sql+"/postgres"))
 		}
 
 		s.dropWhenTold()

@@ -150,6 +150,27 @@ func TestErrorOfAFencedCluster(t *testing.T) {
 	})
 }
 
+type archiveAwaitingNode struct{ *fakeNode }
+
+func (archiveAwaitingNode) Health() peer.Health { return peer.Health{Reason: peer.ReasonArchive} }
+
+// A login must outlast a restart of the archive's server, and must fail before a client's usual timeout.
+func TestLoginWaitsForTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Config{Node: archiveAwaitingNode{newCluster(t, 1, nil).nodes[0]}})
+		defer b.Close()
+
+		began := time.Now()
+		err := b.AwaitInitialSync(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "waiting for the archive") {
+			t.Errorf("got %v", err)
+		}
+		if waited := time.Since(began); waited < 4*time.Second || waited > 8*time.Second {
+			t.Errorf("the login has failed after %v", waited)
+		}
+	})
+}
+
 // cutStore is an archive whose appends can fail, at once or at their deadline.
 type cutStore struct {
 	archive.Store

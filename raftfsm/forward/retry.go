@@ -229,12 +229,17 @@ const (
 // Available reports whether this node can allocate values.
 func (b *Backend) Available() bool { return b.node.Available() }
 
-// waitLimit returns how long a request may wait for a leader in the node's current state. If the archive keeps a
-// starting node from serving, a login fails early too, so that its client shows the cause instead of a timeout.
+// waitLimit returns how long a request may wait for a leader in the node's current state.
 func (b *Backend) waitLimit() time.Duration {
-	if b.node.Stranded() || (!b.arrived.Load() && b.node.Health().Reason == peer.ReasonArchive) {
+	switch {
+	case b.node.Stranded():
 		return b.maxWait / strandedDivisor
+	case !b.arrived.Load() && b.node.Health().Reason == peer.ReasonArchive:
+		// The archive's server may be starting too, so a login waits. It may also need an operator, so the login fails
+		// before its client times out, and shows the cause.
+		return b.maxWait / 2
 	}
+
 	return b.maxWait + b.diskWait()
 }
 
