@@ -52,6 +52,9 @@ func (s *Session) footprint() budget.Footprint {
 	if a.definitions != nil {
 		f.Cached += a.definitions.Bytes()
 	}
+	if s.load != nil {
+		f.Fixed += s.load.dump.Bytes()
+	}
 	if s.tx != nil {
 		f.Fixed += s.tx.footprint()
 	}
