@@ -78,7 +78,7 @@ type run struct {
 
 	onHold     bool  // whether the cluster was on hold at the start
 	outdated   int64 // the largest ledger.outdated of the file's entries at the start
-	readNewer  bool  // whether earlier runs have left that note on every entry that they have not finished
+	readNewer  bool  // whether every unfinished entry had the note readNewer at the start
 	readFailed bool  // whether a job has failed for another reason than a refusal
 	silent     error // set once seqd has not answered
 	keyGrowth  int64 // key memory that the jobs so far will use, in bytes

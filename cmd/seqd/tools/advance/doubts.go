@@ -17,14 +17,14 @@ import (
 //
 // Invariant: a run's own changes are no evidence. They can hide the cause of a doubt from the next run, and would
 // satisfy seqd.resume. Before a run changes anything that is suspended, it therefore stores notes about it in seqd,
-// which say what later runs must assume, and make seqd.resume insist on a skip. Only a complete run without a doubt
-// removes them, or the operator's statement (see statements.go).
+// which say what later runs must assume, and make seqd.resume insist on a skip. The notes last until a complete run has
+// no doubt, or until the operator resumes the sequence with a skip (see statements.go) or ends a table's hold.
 
 // note is a fact that a run leaves for later ones. seqd stores these words, so never change one.
 type note string
 
 const (
-	advanced    note = "advanced" // The last run that has begun was complete. The statements need this word first.
+	advanced    note = "advanced" // The last run with changes was complete. For the statements, it must sort first.
 	begun       note = "begun"    // A run has started to make changes.
 	wasUncalled note = "uncalled" // The ordinary counter was unused before the first run.
 	wasKeyless  note = "keyless"  // The sequence had no keys before the first run, and had not lost any.
@@ -43,8 +43,11 @@ type ledger struct {
 	blocked  bool       // whether the sequence is suspended, or the table is in a cluster on hold
 	doubted  bool       // whether this run has a doubt; it implies blocked
 	notes    map[note]bool
-	outdated int64  // number of keys and rows in a run whose stored IDs were older than the restored data, or 0
-	stored   string // the notes that seqd has
+	stored   string // the text that seqd has
+
+	// outdated is 0 unless the stored IDs seem to come from an outdated copy. It is then the largest number of keys and
+	// rows that a run with this doubt has compared, in all entries of its file.
+	outdated int64
 }
 
 func newLedger(t *target, relation pgsql.Text) *ledger {
@@ -64,7 +67,7 @@ func (l *ledger) load(text string) {
 	}
 }
 
-// remember adds a note if its condition holds. It reports whether that is so in this run, or was in an earlier one.
+// remember adds a note if its condition holds. It reports whether this run or an earlier one has added the note.
 func (l *ledger) remember(n note, holds bool) bool {
 	if holds {
 		l.notes[n] = true
@@ -99,7 +102,7 @@ func (l *ledger) store(ctx context.Context) error {
 	return nil
 }
 
-// noteBeginning is the step of a job before its first change.
+// noteBeginning stores the notes of a job before its first change.
 func noteBeginning(j job, ctx context.Context) error {
 	l := j.result().ledger
 	if !l.blocked {
@@ -111,7 +114,8 @@ func noteBeginning(j job, ctx context.Context) error {
 	return l.store(ctx)
 }
 
-// noteCompletion is the step of a job once all jobs have succeeded.
+// noteCompletion is called once all jobs have succeeded. It marks a doubted job as advanced, and removes the notes of
+// any other.
 func (r *run) noteCompletion(j job, ctx context.Context) error {
 	l := j.result().ledger
 	switch {

@@ -6,7 +6,7 @@ import "seqd/engine/sequence"
 // deleted, or that processes had cached and not stored. Like any skip, it counts increments.
 const (
 	defaultMargin = 1_000_000
-	marginShare   = 100 // A margin is at most this fraction of the values that remain.
+	marginShare   = 100 // A margin is at most the number of remaining values divided by this.
 )
 
 // margin returns the margin of the counter at a position. The columns limit only the default, because an operator who

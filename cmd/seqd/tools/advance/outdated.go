@@ -83,7 +83,7 @@ func (j *rowsJob) noteAge(c *comparison) {
 }
 
 // noteAge sets the age from the furthest stored ID. A counter that equals it may have received it from an earlier run.
-// The margin of a resumed counter hides its age, so the verdict of the earlier run stands in for it.
+// The margin of a resumed counter hides its age, so it counts as newer only if an earlier run has read newer IDs.
 func (j *ordinaryJob) noteAge() {
 	if j.goal == nil {
 		return
@@ -94,7 +94,7 @@ func (j *ordinaryJob) noteAge() {
 	j.age = age{mayBeNewer: !isPast || wasNewer, unknown: isPast}
 }
 
-// recallOutdated is called once all jobs have been validated.
+// recallOutdated sets run.outdated and run.readNewer from the notes of earlier runs. All jobs must have been validated.
 func (r *run) recallOutdated() {
 	r.readNewer = true
 	for _, result := range r.report.Results {
@@ -107,14 +107,16 @@ func (r *run) recallOutdated() {
 	}
 }
 
-// suspectsOutdated reports whether an earlier run has doubted any entry of the file for this reason.
+// suspectsOutdated reports whether an earlier run has suspected an outdated copy for any entry of the file.
 func (r *run) suspectsOutdated() bool { return r.outdated > 0 }
 
+// wasOutdated reports whether the job has a doubt about an outdated copy.
 func (r *Result) wasOutdated() bool { return r.ledger != nil && r.ledger.outdated > 0 }
 
-// doubtIfOutdated is called once all jobs have read their IDs. The doubt applies to every job that reads one of the
-// databases with the older numbers. It lasts until a run reads numbers that are not older. Unless one is newer, that
-// run must compare at least as many keys, because idle keys have the same numbers in an outdated copy.
+// doubtIfOutdated is called once all jobs have read their IDs. If they seem to come from an outdated copy, it doubts
+// every job that reads one of the databases with the older numbers. A later run ends the doubt if it reads a newer ID,
+// or if it compares at least as many keys and sees no sign of a copy. Fewer keys prove nothing, because idle keys have
+// the same numbers in the copy.
 func (r *run) doubtIfOutdated() {
 	var older, muchOlder, keys int64
 	var mayBeNewer, unknown bool
@@ -167,7 +169,8 @@ func (r *run) doubtIfOutdated() {
 	}
 }
 
-// markOutdated doubts the jobs that meet a condition, and returns their labels. The run has compared that many keys.
+// markOutdated doubts the jobs that meet a condition, and returns their labels. The parameter keys is the number of
+// keys and rows that this run has compared.
 func (r *run) markOutdated(applies func(*Result) bool, keys int64) (labels []string) {
 	for _, result := range r.report.Results {
 		if applies(result) {
@@ -180,6 +183,7 @@ func (r *run) markOutdated(applies func(*Result) bool, keys int64) (labels []str
 	return labels
 }
 
+// forgetOutdated ends the doubt about an outdated copy for all entries of the file.
 func (r *run) forgetOutdated() {
 	for _, result := range r.report.Results {
 		if result.wasOutdated() {

@@ -11,8 +11,9 @@ import (
 	"seqd/engine/sequence"
 )
 
-// resume resumes the file's suspended sequences unless there is a doubt, lists the others that are suspended in any
-// database, and ends the hold. A dry run only lists them.
+// resume resumes the file's suspended sequences about which there is no doubt, and lists the suspended sequences that
+// the file omits, in any database. It then ends the hold, unless one of those or a doubt keeps it. A dry run changes
+// nothing.
 func (r *run) resume(ctx context.Context) error {
 	if !r.DryRun {
 		r.step = "resuming"
@@ -36,7 +37,8 @@ func (r *run) resume(ctx context.Context) error {
 	return r.endHold(ctx, home)
 }
 
-// resumeJob resumes the sequence of a job, if it may. If the sequence has two jobs, the ordinary one comes first.
+// resumeJob resumes the suspended sequence of a job, unless there is a doubt. If the sequence has two jobs, the
+// ordinary one must come first, because only it knows the margin.
 func resumeJob(ctx context.Context, j job) error {
 	result := j.result()
 	d := result.sequence

@@ -16,8 +16,8 @@ import (
 //
 // Invariant: only a run that has advanced every job prints them. After a dry run or a failure, they would resume
 // sequences that are behind the stored IDs. For the same reason, a statement affects only the sequences of its own
-// database that such a run has left suspended. It does nothing if it runs twice, or in a later restore of data that was
-// saved outside a hold.
+// database that such a run has left suspended, so it does nothing if it runs twice. It also does nothing after a later
+// restore, unless that backup was taken between the run and the statement, and thus includes the run's notes.
 
 // Statement is a statement that resumes doubted sequences.
 type Statement struct {
@@ -32,7 +32,7 @@ type Statement struct {
 type resumption struct {
 	*definition
 	skipsCounter bool   // whether the ordinary counter skips N values, and the margin
-	margin       uint64 // rounded
+	margin       uint64 // rounded down to a power of ten, unless it is the value of --margin
 	valuesLeft   uint64 // of the ordinary counter
 	skipsKeys    bool   // whether the keys skip K values
 }
@@ -133,7 +133,7 @@ func statement(all []*resumption) Statement {
 	return s
 }
 
-// ampleRoom is the number of remaining values from which a counter gets the whole default margin.
+// ampleRoom is the number of values that must remain for a counter to get the whole default margin.
 const ampleRoom = defaultMargin * marginShare
 
 // compareLines orders sequences by their room and their margin. It returns 0 for those that can share an N.
@@ -205,15 +205,16 @@ func (r *Report) nextSteps() string {
 		b.WriteString("\nIf a counter in a row may be too low, raise it with UPDATE, as a superuser.\n")
 	}
 
-	// Another run would have the same doubts about rows.
-	isComplete := len(r.unlisted)+len(r.unlistedTables) == 0
+	listsAll := len(r.unlisted)+len(r.unlistedTables) == 0
 	switch {
 	case r.resume && !r.HoldRemains:
-	case r.resume && isComplete && (holdsRows || r.command == ""):
+		// The statements are the last step.
+	case r.resume && listsAll && (holdsRows || r.command == ""):
+		// Another run would have the same doubts about rows, or cannot read the file again.
 		b.WriteString("\nThen end the hold:\n\n" + indent("SELECT seqd.end_hold();"))
 	case r.command == "":
 		b.WriteString("\nThen run the command again, with --resume.\n")
-	case r.HoldRemains && isComplete && !holdsRows:
+	case r.HoldRemains && listsAll && !holdsRows:
 		b.WriteString("\nThen end the hold:\n\n" + indent(r.command))
 	default:
 		b.WriteString("\nThen continue:\n\n" + indent(r.command))
