@@ -319,6 +319,7 @@ func (m model) restore(w *world) bool {
 	l.index++
 	l.value++
 	l.ends[l.mark] = l.index
+	v.silent = nil // The operator may have removed a host that is down from the URL, so the other rules must suffice.
 	l.onHold = !m.neverDoubts && v.decide(c, false).Hold
 	host.tip = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}
 	host.restarted = false
