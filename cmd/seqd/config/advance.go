@@ -36,7 +36,7 @@ It exits with status 0 on success, 1 if --check finds seqd behind or if a sequen
 // ResumeCommand returns the command line that repeats a run with --resume. It returns "" if the file is a stream, which
 // cannot be read again.
 func (a *Advance) ResumeCommand() string {
-	if a.File == "-" || strings.HasPrefix(a.File, "/dev/") || strings.HasPrefix(a.File, "/proc/") {
+	if a.File == "-" || !IsReusableFile(a.File) {
 		return ""
 	}
 

@@ -90,14 +90,10 @@ func BeforeInit(c *config.Serve) string {
 
 // reusablePasswordFile returns the path of --password-file if another process can read the same password there.
 func reusablePasswordFile(c *config.Serve) string {
-	path := storage.Absolute(c.PasswordFile)
-	info, err := os.Stat(path)
-	isDescriptor := path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/")
-	if err != nil || !info.Mode().IsRegular() || isDescriptor {
-		return ""
+	if path := storage.Absolute(c.PasswordFile); config.IsReusableFile(path) {
+		return path
 	}
-
-	return path
+	return ""
 }
 
 // RestoreCommand is like Command for the restore of an archive, but does not rely on a waiting server.
