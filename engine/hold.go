@@ -35,6 +35,12 @@ func (c *Comment) MarksHold() bool { return c.Column == columnHold }
 // MarksResumed reports whether c is the marker that exempts a sequence from a hold.
 func (c *Comment) MarksResumed() bool { return c.Column == columnResumed }
 
+// MarksDoubts reports whether c is the marker of Tx.SetDoubts.
+func (c *Comment) MarksDoubts() bool { return c.Column == columnDoubts }
+
+// MarksAltered reports whether c is the marker of Tx.NoteAlter.
+func (c *Comment) MarksAltered() bool { return c.Column == columnAltered }
+
 // resumedText returns the text of the marker of a resumed sequence. The text names the hold and the database, so the
 // marker has no effect in a later hold, or in a database that has copied it from its template.
 func resumedText(hold string, database OID) string {

@@ -83,6 +83,9 @@ func TestHoldInCluster(t *testing.T) {
 	seqdserver.RunForTest(t, "restore", backup, "--data-dir", copied)
 	wantOutcome(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: copied}).DSN(), "SELECT nextval('s')", "is held")
 
+	wantOutcome(t, c.DSN(1), "SELECT seqd.set_doubts('s', 'begun')", "[[t]]")
+	awaitLogged(t, c.Nodes[1], `object="notes of seqd advance on sequence public.s"`)
+
 	// The operator sees this position, so no node may return an earlier value from its cache.
 	seen := sqltest.Column[int64](sqltest.Connect(t, c.DSN(0)), "SELECT last_value FROM cached")[0]
 	wantOutcome(t, c.DSN(1), "SELECT seqd.resume('s', skip => 500), seqd.resume('cached', skip => 0)", "[[t t]]")
