@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,13 +30,19 @@ type podman struct {
 }
 
 // try runs podman. It uses runc, because crun does not support machines that have both versions of cgroups.
-func (p podman) try(args ...string) (string, error) {
+func (p podman) try(args ...string) (string, error) { return p.tryWithInput(nil, args...) }
+
+func (p podman) tryWithInput(stdin io.Reader, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*seqdserver.StartTimeout) // It also runs during cleanup.
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "podman", append([]string{
+
+	cmd := exec.CommandContext(ctx, "podman", append([]string{
 		"--root", p.dir + "/root", "--runroot", p.dir + "/run", "--tmpdir", p.dir + "/tmp",
 		"--runtime", "runc", "--cgroup-manager", "cgroupfs", "--events-backend", "none",
-	}, args...)...).CombinedOutput()
+	}, args...)...)
+	cmd.Stdin = stdin
+
+	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
@@ -176,21 +183,40 @@ func loadAndRun(p podman) {
 	p.stop()
 }
 
-// testPastedCommand creates a cluster with the command that a waiting container shows.
+// testPastedCommand creates a cluster, and then restores it, with the commands that a waiting container shows.
 func testPastedCommand(p podman) {
 	p.t.Cleanup(p.removeAll)
-	p.expect(anything, strings.Fields("run --detach --name seqd "+runFlags+
-		" --hostname localhost -e POSTGRES_PASSWORD=secret -v pasted:/var/lib/postgresql localhost/seqd")...)
 
-	var command []string
-	sqltest.Eventually(p.t, "the log shows a command", func() bool {
-		log, _ := p.try("logs", "seqd")
-		command = regexp.MustCompile(`podman (exec [^"\n]*)`).FindStringSubmatch(log)
-		return command != nil
-	})
+	// shown starts a container with an empty volume, and returns the arguments of a command in its log.
+	shown := func(volume, pattern string) []string {
+		p.expect(anything, strings.Fields("run --detach --name seqd "+runFlags+
+			" --hostname localhost -e POSTGRES_PASSWORD=secret -v "+volume+":/var/lib/postgresql localhost/seqd")...)
 
-	p.expect(anything, strings.Fields(command[1])...)
+		var command []string
+		sqltest.Eventually(p.t, "the log shows a command", func() bool {
+			log, _ := p.try("logs", "seqd")
+			command = regexp.MustCompile(pattern).FindStringSubmatch(log)
+			return command != nil
+		})
+		return strings.Fields(command[1])
+	}
+
+	p.expect(anything, shown("pasted", `podman (exec \w+ seqd init[^"\n]*)`)...)
 	p.awaitHealthy()
+
+	file := filepath.Join(p.t.TempDir(), "backup")
+	p.expect(anything, "exec", "seqd", "seqd", "backup", "/var/lib/postgresql/backup")
+	p.expect(anything, "cp", "seqd:/var/lib/postgresql/backup", file)
+	p.stop()
+
+	backup, err := os.Open(file)
+	must.OK(p.t, err)
+	defer backup.Close()
+
+	out, err := p.tryWithInput(backup, shown("restored", `podman (exec [^"\n]*) <FILE`)...)
+	if err != nil || !strings.Contains(out, "The server accepts connections.") {
+		p.t.Errorf("the restore has returned %v:\n%s", err, out)
+	}
 	p.stop()
 }
 
