@@ -108,13 +108,9 @@ func doubts(s Session, _ *Call, a []Value) (Value, error) {
 	defer s.IgnoreReads()()
 
 	oid := engine.OID(a[0].OID())
-	if _, ok := s.Database().SequenceByOID(oid); !ok {
+	seq, ok := s.Database().SequenceByOID(oid)
+	if !ok {
 		return pgtypes.NewText(s.Catalog().TableDoubts(s.Database(), oid)), nil
-	}
-
-	seq, err := s.Sequence(oid)
-	if err != nil {
-		return Value{}, err
 	}
 
 	missing, _, err := new(keyext.Reader).Missing(s, seq)
@@ -155,7 +151,7 @@ func setDoubts(s Session, _ *Call, a []Value) (Value, error) {
 
 // setTableDoubts implements seqd.set_doubts for a table, whose counters only a superuser can change during a hold.
 func setTableDoubts(s Session, table *engine.Table, text string) (Value, error) {
-	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s)) {
+	if !isSuperuser(s) {
 		return Value{}, namespace.Denied("must be superuser to advance the counters of table %s during a hold", table.Name)
 	}
 

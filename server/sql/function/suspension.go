@@ -27,6 +27,11 @@ func ownedSequence(s Session, name Value) (*engine.Sequence, error) {
 	return seq, err
 }
 
+// isSuperuser reports whether the current role is a superuser.
+func isSuperuser(s Session) bool {
+	return (engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s))
+}
+
 // schemaAndName returns the schema of a sequence, and the sequence's qualified name for use in SQL.
 func schemaAndName(db *engine.Database, seq *engine.Sequence) (schema, qualified string) {
 	if in, ok := db.SchemaByOID(seq.Schema); ok {
@@ -75,7 +80,7 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 // checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
 // secret are scattered over the whole range.
 func checkHasSecret(s Session, seq *engine.Sequence) error {
-	if cause := s.Catalog().Missing(s.Database(), seq, nil).OfAllCalls(); cause.OfSecret() {
+	if cause := s.Catalog().Missing(s.Database(), seq, nil).Secret; cause != "" {
 		_, name := schemaAndName(s.Database(), seq)
 		return cause.Err(seq, name)
 	}
@@ -223,7 +228,7 @@ func (r *resumption) checkedSkip(seq *engine.Sequence, at sequence.State) (uint6
 
 // endHold implements seqd.end_hold. It returns false if there is no hold.
 func endHold(s Session, _ *Call, _ []Value) (Value, error) {
-	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s)) {
+	if !isSuperuser(s) {
 		return Value{}, namespace.Denied("must be superuser to end the hold")
 	}
 
