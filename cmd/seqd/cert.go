@@ -15,9 +15,10 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/protocol/phrase"
 	"seqd/server/certs"
+	"seqd/server/hba"
 )
 
-// makeCertificates implements the command "seqd cert", which creates TLS certificates and an initial pg_hba.conf.
+// makeCertificates implements the command "seqd cert", which creates TLS certificates.
 func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	if cfg.Install != "" {
 		return bundle.Install(cfg.Install, out, os.Stderr)
@@ -76,17 +77,6 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 		say(user+".key", "client private key (sslkey); for Java, use "+user+".pk8")
 	}
 
-	created, err := set.Rules()
-	if err != nil {
-		return err
-	}
-
-	if created {
-		say(certs.RulesFile, "authentication rules: remote clients need a password and TLS, local clients need neither")
-	} else {
-		say(certs.RulesFile, "existing authentication rules, unchanged")
-	}
-
 	report = append(report, "")
 	report = append(report, serverInstructions(cfg, set, hosts[0])...)
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
@@ -107,18 +97,23 @@ func serverInstructions(cfg *config.Cert, set *certs.Set, host string) []string 
 		"To start the server, run:",
 		"  seqd " + flags,
 		`Only for a new cluster, run "seqd init" once, in the same directory.`,
-		"To create a role for clients, run this on the server's machine:",
-		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
+		"To create a role for clients, run the psql command that the server prints when it is ready, and enter:",
+		"  CREATE ROLE joe LOGIN PASSWORD 'a long one';",
 		"To connect from a client that has a copy of " + certs.CACert + ", run:",
 		"  psql " + shellText(dsn),
 	}
 }
 
 // remoteClientFlags returns the flags with which a server accepts remote clients, given the directory of its files.
+// They name the operator's own rules if the directory has any, because those may be stricter than the default ones.
 func remoteClientFlags(dir string) string {
 	path := func(file string) string { return phrase.ShellPath(filepath.Join(dir, file)) }
-	return fmt.Sprintf("--listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s",
-		path(certs.RulesFile), path(certs.ServerCert), path(certs.ServerKey))
+	flags := fmt.Sprintf("--listen 0.0.0.0:5433 --tls-cert %s --tls-key %s", path(certs.ServerCert), path(certs.ServerKey))
+	if rules, err := os.ReadFile(filepath.Join(dir, certs.RulesFile)); err == nil && !hba.IsGenerated(rules) {
+		flags += " --hba-file " + path(certs.RulesFile)
+	}
+
+	return flags
 }
 
 // exampleHost returns the host name to use in the example psql command. It prefers a name from the server

@@ -58,7 +58,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	}
 
 	if _, err := os.Stat(filepath.Join(cfg.Dir, certs.ServerCert)); err != nil {
-		fmt.Fprintf(w, "\nTo create the certificate and authentication rules for connections from clients, run:\n  seqd cert --dir %s %s\n",
+		fmt.Fprintf(w, "\nTo create the certificate for connections from clients, run:\n  seqd cert --dir %s %s\n",
 			phrase.ShellPath(cfg.Dir), strings.Join(firstNames, " "))
 	}
 

@@ -1,5 +1,6 @@
 // Package auth authenticates clients. It finds the pg_hba.conf rule that matches a connection, checks a password or
-// certificate as the rule requires, and reports failures with PostgreSQL's messages.
+// certificate as the rule requires, and reports failures with PostgreSQL's messages. Without that file, it applies the
+// default rules in defaults.go.
 //
 // A client cannot learn why its password was rejected. An unknown user, a user without a password and an expired
 // password all produce the same messages as a wrong password, and take the same amount of work. The real reason
@@ -42,17 +43,28 @@ type Roles interface {
 	// Member reports whether the given user is the given role, or is a direct or indirect member of it. Superusers
 	// are not implicitly members of every role.
 	Member(user, role string) bool
+	// AnyPassword reports whether at least one role has a password.
+	AnyPassword() bool
 }
 
 // Config configures an Authenticator.
 type Config struct {
 	Roles Roles
-	// HBAFile and IdentFile are the paths of pg_hba.conf and pg_ident.conf. If HBAFile is empty, clients may log in
-	// as any role without a password. If IdentFile is empty, there are no user name maps.
+	// HBAFile and IdentFile are the paths of pg_hba.conf and pg_ident.conf. If HBAFile is empty, the default rules in
+	// defaults.go apply. If IdentFile is empty, there are no user name maps.
 	HBAFile, IdentFile string
-	// RequirePassword makes every TCP client give a password where it would otherwise be trusted: without a
-	// pg_hba.conf, and under a "trust" rule.
+	// AllowUnauthenticated replaces the default rules, and lets clients log in as any role without a password.
+	AllowUnauthenticated bool
+	// RequirePassword makes every TCP client give a password, even under a "trust" rule. It overrules
+	// AllowUnauthenticated.
 	RequirePassword bool
+	// OnNetwork is true if the server listens on an address other than loopback.
+	OnNetwork bool
+	// RunPassword, unless empty, is valid for every role when a local client needs a password under the default rules.
+	RunPassword string
+	// Hint tells a local client that the default rules have refused how to log in. The result must not depend on
+	// whether the client's role exists.
+	Hint func(context.Context, *server.Client) string
 	// TLS is true if the server offers TLS. ClientCA is true if it verifies client certificates.
 	TLS, ClientCA bool
 	// MockSecret returns the secret used to derive SCRAM salts for nonexistent users. To prevent user enumeration,
@@ -106,10 +118,10 @@ func (a *Authenticator) Authenticate(ctx context.Context, client *server.Client)
 	switch r := a.rules.Load(); {
 	case r.hba != nil:
 		err = c.run(ctx, r)
-	case a.cfg.RequirePassword:
-		err = c.passwordWithoutRules(ctx)
+	case a.cfg.AllowUnauthenticated && !a.cfg.RequirePassword:
+		err = c.unauthenticated(ctx)
 	default:
-		err = c.withoutRules(ctx)
+		err = c.byDefault(ctx)
 	}
 
 	if err != nil {
@@ -165,6 +177,11 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 		Interfaces: interfaces,
 	})
 
+	// The generated file of release 0.1.0 has no rule for the socket, which its administrator now needs.
+	if r.hba.Generated && (!c.addr.IsValid() || (c.rule != nil && c.rule.Method == hba.Trust)) {
+		return c.byDefault(ctx)
+	}
+
 	if c.rule == nil {
 		return c.refuse(sqlstate.InvalidAuthorization,
 			`no pg_hba.conf entry for host "%s", user "%s", database "%s", %s`,
@@ -193,11 +210,9 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 			`pg_hba.conf rejects connection for host "%s", user "%s", database "%s", %s`,
 			c.host(), startup.User, startup.Database, encryption(encrypted))
 	case hba.SCRAM, hba.MD5, hba.Password:
-		c.client.Conn.HandOff()
-		if err := c.password(ctx); err != nil {
+		if err := c.rolePassword(ctx); err != nil {
 			return err
 		}
-		c.identified(startup.User)
 	case hba.Peer:
 		c.client.Conn.HandOff()
 		return c.systemUser(ctx, r.ident)

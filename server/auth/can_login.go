@@ -8,23 +8,26 @@ import (
 	"seqd/server/hba"
 )
 
-// CanLogIn reports whether the OS user that runs the server could log in as the named role under any of the rules.
-// The result is an estimate, and is used only to decide whether to print a warning.
-func (a *Authenticator) CanLogIn(name string) bool {
-	r := a.rules.Load()
-	if r.hba == nil {
-		return true
-	}
-
+// CanLogIn reports whether the OS user that runs the server could log in as the named role under any of the rules. The
+// second argument says whether the server has a Unix socket. The result is an estimate, and is used only to decide
+// whether to print a warning.
+func (a *Authenticator) CanLogIn(name string, socket bool) bool {
 	role, ok := a.cfg.Roles.Role(name, time.Now())
-	if !ok || !role.CanLogin {
+	hasPassword := role.Verifier != "" && !role.Expired
+	r := a.rules.Load()
+	switch {
+	case a.UsesDefaults():
+		return socket || a.TrustsOwnerOverTCP() || hasPassword
+	case r.hba == nil:
+		return true
+	case !ok || !role.CanLogin:
 		return false
 	}
 
 	member := func(of string) bool { return a.cfg.Roles.Member(name, of) }
 	for i := range r.hba.Rules {
 		rule := &r.hba.Rules[i]
-		if !rule.ForUser(name, member) {
+		if !rule.ForUser(name, member) || (rule.Type == hba.Local && !socket) {
 			continue
 		}
 
@@ -37,7 +40,7 @@ func (a *Authenticator) CanLogIn(name string) bool {
 		case hba.Trust, hba.Cert:
 			return true
 		case hba.SCRAM, hba.MD5, hba.Password:
-			if role.Verifier != "" && !role.Expired {
+			if hasPassword {
 				return true
 			}
 		case hba.Peer:

@@ -29,7 +29,7 @@ func TestCanLogIn(t *testing.T) {
 		}
 
 		r.Authenticator.cfg.Roles = roles{"no-system-user": role}
-		if got := r.Authenticator.CanLogIn("no-system-user"); got != c.want {
+		if got := r.Authenticator.CanLogIn("no-system-user", true); got != c.want {
 			t.Errorf("%q, %q, with a password %v: %v", c.rules, c.maps, c.password, got)
 		}
 	}

@@ -62,9 +62,5 @@ func (c *conversation) checkPassword(ctx context.Context, password string) error
 		c.reason = `Role "` + user + `" is not permitted to log in.`
 	}
 
-	return c.checkThrottled(ctx, func() (bool, error) {
-		c.computing <- struct{}{}
-		defer func() { <-c.computing }()
-		return verifier.Matches(password), nil
-	})
+	return c.checkCleartext(ctx, verifier, password)
 }

@@ -40,6 +40,15 @@ func (r roles) Member(user, role string) bool {
 	return user == role || (role == "staff" && user == "ann")
 }
 
+func (r roles) AnyPassword() bool {
+	for _, role := range r {
+		if role.Verifier != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // theRoles returns the test roles. Their password is "secret".
 func theRoles() roles {
 	verifier := scram.NewVerifier("secret").String()

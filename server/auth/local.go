@@ -12,12 +12,12 @@ import (
 	"seqd/server/hba"
 )
 
-// withoutRules authenticates a client when there is no pg_hba.conf.
+// unauthenticated admits a client under Config.AllowUnauthenticated.
 //
 // TCP clients are always accepted, because the listen addresses already restrict who can connect. A Unix socket
 // client is accepted only if it could also have connected over loopback TCP, that is, if it is in the server's
 // network namespace. If its namespace is unknown, it must run as root or as the server's OS user.
-func (c *conversation) withoutRules(ctx context.Context) error {
+func (c *conversation) unauthenticated(ctx context.Context) error {
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {
 		return nil
@@ -35,26 +35,6 @@ func (c *conversation) withoutRules(ctx context.Context) error {
 	return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
 		"connections from other containers are not allowed on this socket without authentication rules").
 		WithHint("Start the server with --hba-file, and add a \"local\" rule to that file.")
-}
-
-// passwordWithoutRules authenticates a client when there is no pg_hba.conf and Config.RequirePassword is set.
-//
-// Every client needs a password, except root and the server's OS user on a Unix socket in the server's network
-// namespace. Those users can read the data directory anyway, and the exception lets them set a lost password.
-func (c *conversation) passwordWithoutRules(ctx context.Context) error {
-	c.client.Conn.HandOff()
-	conn := c.client.Conn.NetConn()
-	if _, local := conn.LocalAddr().(*net.UnixAddr); local && loopback.Trust(ctx, conn) == nil {
-		return nil
-	}
-
-	c.rule = &hba.Rule{Method: hba.SCRAM}
-	if err := c.password(ctx); err != nil {
-		return err
-	}
-
-	c.identified(c.client.Startup.User)
-	return nil
 }
 
 // systemUser implements peer authentication, like PostgreSQL's auth_peer. The client's OS user name must match the

@@ -12,13 +12,19 @@ import (
 	"seqd/server/hba"
 )
 
-// password authenticates the client with a SCRAM exchange or a cleartext password, as the rule requires.
-func (c *conversation) password(ctx context.Context) error {
-	verifier := c.verifier()
+// rolePassword authenticates the client with a SCRAM exchange or a cleartext password, as the rule requires.
+func (c *conversation) rolePassword(ctx context.Context) error {
+	c.client.Conn.HandOff()
+	exchange := c.sasl
 	if c.rule.Method == hba.Password {
-		return c.cleartext(ctx, verifier)
+		exchange = c.cleartext
 	}
-	return c.sasl(ctx, verifier)
+	if err := exchange(ctx, c.verifier()); err != nil {
+		return err
+	}
+
+	c.identified(c.client.Startup.User)
+	return nil
 }
 
 // verifier returns the user's SCRAM verifier, like PostgreSQL's get_role_password. If the user has no usable
@@ -84,16 +90,31 @@ func (c *conversation) cleartext(ctx context.Context, verifier scram.Verifier) e
 			WithHint("Connect with sslmode=verify-full, or use scram-sha-256 in pg_hba.conf.")
 	}
 
-	answer, err := c.ask(&pgproto3.AuthenticationCleartextPassword{}, pgproto3.AuthTypeCleartextPassword)
+	password, err := c.askCleartext()
 	if err != nil {
 		return err
 	}
 
-	password := answer.(*pgproto3.PasswordMessage).Password
-	if password == "" {
-		return sqlstate.Fatalf(sqlstate.InvalidPassword, "empty password returned by client")
+	return c.checkCleartext(ctx, verifier, password)
+}
+
+// askCleartext requests a cleartext password, and returns it.
+func (c *conversation) askCleartext() (string, error) {
+	answer, err := c.ask(&pgproto3.AuthenticationCleartextPassword{}, pgproto3.AuthTypeCleartextPassword)
+	if err != nil {
+		return "", err
 	}
 
+	password := answer.(*pgproto3.PasswordMessage).Password
+	if password == "" {
+		return "", sqlstate.Fatalf(sqlstate.InvalidPassword, "empty password returned by client")
+	}
+
+	return password, nil
+}
+
+// checkCleartext checks a cleartext password under the rate limit.
+func (c *conversation) checkCleartext(ctx context.Context, verifier scram.Verifier, password string) error {
 	return c.checkThrottled(ctx, func() (bool, error) {
 		c.computing <- struct{}{}
 		defer func() { <-c.computing }()

@@ -11,7 +11,7 @@ import (
 
 // rules holds the contents of pg_hba.conf and pg_ident.conf, which are always loaded together.
 type rules struct {
-	hba   *hba.Rules // nil if there is no pg_hba.conf, in which case no password is required
+	hba   *hba.Rules // nil if there is no pg_hba.conf
 	ident *hba.Mappings
 }
 
@@ -20,6 +20,10 @@ func (a *Authenticator) load() *rules {
 	if a.cfg.HBAFile != "" {
 		r.hba = hba.ParseRules(a.cfg.HBAFile, os.ReadFile, a.cfg.TLS)
 		a.warn(r.hba.Warnings)
+		if r.hba.Generated {
+			a.log.Info("ignoring the trust rules that seqd cert generated", "file", a.cfg.HBAFile,
+				"hint", "local clients need a password, except root and the server's OS user on the Unix socket; the rules of an edited file apply as they are written")
+		}
 	}
 	if a.cfg.IdentFile != "" {
 		r.ident = hba.ParseMappings(a.cfg.IdentFile, os.ReadFile)

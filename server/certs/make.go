@@ -27,6 +27,7 @@ const (
 	CAKey      = "ca.key"
 	ServerCert = "server.pem"
 	ServerKey  = "server.key"
+	RulesFile  = "pg_hba.conf" // Authentication rules that the operator wants in the bundles; a Set never writes it.
 )
 
 // NodesDir is the subdirectory for the certificates of cluster nodes. Node certificates have their own CA, separate

@@ -113,6 +113,8 @@ type Rules struct {
 	Errors   []LineError // if non-empty, the rules must not be used
 	Warnings []LineError // warnings about rules that can never match, or that have invisible characters
 	Rows     []FileRule
+	// Generated is the result of IsGenerated for the file.
+	Generated bool
 }
 
 // ParseRules reads and parses a pg_hba.conf file. It continues after an error, so that every invalid line is
@@ -128,6 +130,7 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 		return f
 	}
 
+	f.Generated = isGenerated(string(content))
 	z := tokenizer{read: read}
 	for _, l := range z.tokenize(name, string(content)) {
 		f.add(l, tls)

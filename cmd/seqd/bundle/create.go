@@ -46,9 +46,6 @@ func Create(cfg *config.Cert, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if _, err := clients.Rules(); err != nil {
-		return err
-	}
 
 	b := builder{clients: clients}
 	if len(cfg.Bundle) > 1 {

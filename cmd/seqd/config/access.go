@@ -4,17 +4,30 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 )
 
 // AccessFlags are the server's flags for client authentication and TLS.
 type AccessFlags struct {
-	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Authentication rules, as in pg_hba.conf. Without rules or a password, anyone can log in, so --listen accepts only loopback addresses."`
+	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Authentication rules, as in pg_hba.conf. Without rules, only root and the server's OS user can log in without a password."`
 	IdentFile            string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps, as in pg_ident.conf."`
-	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Let anyone on the network log in as a superuser without a password."`
+	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Let anyone who can reach the port log in as a superuser without a password."`
 	TLSCert              string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate and its chain (PEM). seqd reloads it when it changes."`
 	TLSKey               string `name:"tls-key" type:"path" placeholder:"FILE" help:"Private key for --tls-cert (PEM)."`
 	TLSClientCA          string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CAs that sign client certificates (PEM)."`
+}
+
+// RunPasswordVariable is the environment variable in which seqd run gives its server a password that is valid for every
+// role. Only a temporary server reads it.
+const RunPasswordVariable = "SEQD_RUN_PASSWORD"
+
+// OnNetwork reports whether the server listens for clients on an address other than loopback.
+func (s *Serve) OnNetwork() bool {
+	return slices.ContainsFunc(s.Listen, func(addr string) bool {
+		host, _, _ := net.SplitHostPort(addr) // An invalid address counts as one on the network.
+		return !loopback(host)
+	})
 }
 
 // Cert holds the arguments of the command "seqd cert".
@@ -38,14 +51,14 @@ func (a *AccessFlags) validate(listen, host string, password bool) error {
 		return errors.New("--ident-file: requires --hba-file")
 	case a.HBAFile != "" && a.AllowUnauthenticated:
 		return errors.New("--allow-unauthenticated: cannot be combined with --hba-file; to allow logins without a password, add a \"trust\" rule to that file")
-	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthenticated && !password:
+	case !loopback(host) && a.TLSCert == "" && a.HBAFile == "" && !a.AllowUnauthenticated && !password:
 		return firstSteps(listen, host)
 	}
 
 	return nil
 }
 
-// firstSteps returns the error for listening on a non-loopback address without authentication rules. The error
+// firstSteps returns the error for listening on a non-loopback address without TLS, a password or rules. The error
 // includes the two commands that set up a secure server.
 func firstSteps(listen, host string) error {
 	names := ""
@@ -57,10 +70,10 @@ func firstSteps(listen, host string) error {
 		listen = "'" + listen + "'" // zsh would treat the brackets as a glob.
 	}
 
-	return fmt.Errorf(`--listen %s: listening on a non-loopback address requires authentication rules. To create certificates and rules, and start seqd with them, run:
+	return fmt.Errorf(`--listen %s: listening on a non-loopback address requires TLS, a password or authentication rules. To create a certificate, and start seqd with it, run:
 
   seqd cert %s
-  seqd --listen %s --hba-file ./seqd-tls/pg_hba.conf --tls-cert ./seqd-tls/server.pem --tls-key ./seqd-tls/server.key%s
+  seqd --listen %s --tls-cert ./seqd-tls/server.pem --tls-key ./seqd-tls/server.key%s
 
 To require a password without TLS, set the environment variable SEQD_PASSWORD or pass --password-file.
 If you trust everyone on the network, you can instead pass --allow-unauthenticated`, listen, host, listen, names)

@@ -140,22 +140,6 @@ func (i *initialization) reportSkipped(a *access) {
 	}
 }
 
-// warnIfPasswordUnchecked logs a warning if a superuser has a password, but the server asks for none. That happens
-// if a server that was initialized with a password is restarted without it.
-func warnIfPasswordUnchecked(cfg *config.Serve, a *access, logger *slog.Logger) {
-	if cfg.Password != "" || cfg.HBAFile != "" {
-		return
-	}
-
-	for role := range a.member.backend.Catalog().Roles {
-		if role.Superuser && role.Password != "" {
-			logger.Warn("a superuser has a password, but clients can log in without it", "role", role.Name,
-				"hint", "to require passwords, pass --password-file or --hba-file, or set "+config.PasswordVariable)
-			return
-		}
-	}
-}
-
 // sessionDefaults returns the defaults that the flags give to session parameters.
 func sessionDefaults(cfg *config.Serve) []settings.Parameter {
 	defaults := []settings.Parameter{{Name: "seqd.max_staleness", Value: maxStaleness(cfg)}}

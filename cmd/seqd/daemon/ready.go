@@ -1,20 +1,13 @@
 package daemon
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
-	"net"
-	"strings"
 	"time"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/sdnotify"
-	"seqd/protocol/conninfo"
-	"seqd/protocol/connstring"
-	"seqd/protocol/dbname"
 	"seqd/protocol/logsink"
-	"seqd/protocol/phrase"
 	"seqd/server"
 )
 
@@ -70,39 +63,15 @@ func notifySystemd(logger *slog.Logger, assignments ...string) {
 
 // readyLine returns the line that the server prints when it is ready. Scripts wait for this line and parse the
 // first address, so its format must not change.
-func readyLine(cfg *config.Serve, listeners server.Listeners, socketDir string) string {
+func readyLine(cfg *config.Serve, listeners server.Listeners, gate *access) string {
 	data := "data in " + cfg.DataDir
 	if cfg.Ephemeral {
 		data = "keeping nothing on disk"
 	}
-	if socketDir != "" {
-		data = "socket in " + socketDir + ", " + data
+	if dir := gate.entrance.socketDir; dir != "" {
+		data = "socket in " + dir + ", " + data
 	}
 
 	return fmt.Sprintf("seqd %s ready: listening on %s, %s; try: %s",
-		cfg.Version, listeners, data, psql(cfg, listeners))
-}
-
-// psql returns a psql command that connects to this server from the same machine.
-func psql(cfg *config.Serve, listeners server.Listeners) string {
-	host, port, _ := net.SplitHostPort(listeners[0].Addr().String()) // A listener's address is always valid.
-	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-
-	command := fmt.Sprintf("psql -h %s -p %s -U %s", host, port, phrase.ShellName(cfg.SuperuserName()))
-	if cfg.Database != "" || cfg.Superuser != "" {
-		command += " -d " + phrase.ShellName(databaseArgument(cmp.Or(cfg.Database, dbname.Default)))
-	}
-
-	return command
-}
-
-// databaseArgument returns the value of psql's -d that selects a database. psql would take a name that contains "=", or
-// that looks like a URL, for a connection string.
-func databaseArgument(name string) string {
-	if strings.Contains(name, "=") || connstring.SplitURL(name) != nil {
-		return "dbname=" + conninfo.Quote(name)
-	}
-	return name
+		cfg.Version, listeners, data, gate.operatorPsql())
 }
