@@ -55,11 +55,10 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 
 	onNotice := s.OnNotice(func(n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) })
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
-		conn, host, err := p.Connect(ctx, func(c *pgx.ConnConfig) {
-			c.User = user
-			c.Database = database
-			c.OnNotice = onNotice
-		})
+		login := *p // The password file can have another line for this user and database.
+		login.User = user
+		login.Database = database
+		conn, host, err := login.Connect(ctx, func(c *pgx.ConnConfig) { c.OnNotice = onNotice })
 		if err != nil {
 			return nil, errors.New(p.Show(host).Hide(err.Error()))
 		}
