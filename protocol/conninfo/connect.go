@@ -44,13 +44,13 @@ func (p *Params) connectToFirst(
 
 		conn, err := pgx.ConnectConfig(ctx, config)
 		if err == nil || isFinal(err) || ctx.Err() != nil {
-			return conn, h, err
+			return conn, h, p.ExplainLogin(h, err)
 		}
 
 		// A server's own message says more than a later host that is down.
 		if !errors.As(failure, new(*pgconn.PgError)) {
 			failed = h
-			failure = err
+			failure = p.ExplainLogin(h, err)
 		}
 	}
 

@@ -76,6 +76,8 @@ host=localhost hostaddr=127.0.0.1 port={A} user=secret
 host={socket} port={A} user=secret
 host=127.0.0.1 port={A} user=secret password=wrong
 PGPASSFILE={home}/missing | host=127.0.0.1 port={A} user=secret
+PGPASSFILE={home}/escaped | host=127.0.0.1 port={A} user=secret
+PGPASSFILE={home}/padded | host=127.0.0.1 port={A} user=secret
 host=127.0.0.1 port={A} user=secret channel_binding=require
 PGCHANNELBINDING=require | host=127.0.0.1 port={A}
 
@@ -175,6 +177,8 @@ func newLab(t *testing.T) *strings.Replacer {
 			"[nested]\nhost=127.0.0.1\nport={A}\nservice=twice\n",
 		"etc/pg_service.conf": "[system]\nhost=127.0.0.1\nport={A}\n[twice]\nhost=127.0.0.1\nport={B}\n",
 		".pgpass":             "localhost:*:*:*:wrong\n{socket}:{A}:*:secret:one\n127.0.0.1:{A}:secret:secret:one\n*:*:*:*:wrong\n",
+		"escaped":             `*:*:*:s\ecret:o\ne:comment`,
+		"padded":              "*:*:*:secret:one \n",
 
 		"ca.crt":                           ca.text(),
 		"other.crt":                        other.text(),

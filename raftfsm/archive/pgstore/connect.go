@@ -114,7 +114,7 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
 	defer cancel()
 
-	c, err := s.connect(limited, config)
+	c, err := s.connect(limited, e.host, config)
 	if err != nil {
 		return nil, onServer(server, err)
 	}
@@ -128,7 +128,7 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 
 // connect connects to one server, which must be PostgreSQL. It also reads the role and its search path, detects a
 // pooler, and sets conn.origin.
-func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, err error) {
+func (s *source) connect(ctx context.Context, h host, config *pgconn.Config) (_ *conn, err error) {
 	c := &conn{path: s.path, pathGiven: s.path != nil}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		// If the wait for a synchronous standby is canceled, COMMIT succeeds with a warning, which has no SQLSTATE of
@@ -140,6 +140,10 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 
 	c.pg, err = pgconn.ConnectConfig(ctx, config)
 	if err != nil {
+		if p, invalid := s.params(); invalid == nil {
+			err = p.ExplainLogin(h.Host, err)
+		}
+
 		e := sqlstate.From(explain(err))
 		if e.Code == sqlstate.InvalidPassword && config.Password == "" {
 			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, " +

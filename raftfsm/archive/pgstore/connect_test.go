@@ -110,6 +110,9 @@ func testPasswords(f *fixture) {
 		f.fails(f.tip(s), `password authentication failed for user "keeper"`)
 	}
 
+	write(password + " ")
+	f.fails(f.tip(stores[0]), "line 1 of "+passfile+", and includes the white space at its end")
+
 	write(password)
 	for _, s := range append(stores, f.open("postgres://keeper:%s@%s/postgres",
 		conninfo.Escape(password), f.server.Addr())) {
