@@ -3,7 +3,7 @@
 --
 --     psql -h ids1 -p 5433 -U postgres -v postgresql=postgresql://postgres@db1:5432 -f invoices.sql
 --
--- If a server requires passwords, set one for the role app with \password, and put it in ~/.pgpass.
+-- Then give the role app a password in each server with \password, and put those in ~/.pgpass.
 \set ON_ERROR_STOP on
 
 -- in seqd

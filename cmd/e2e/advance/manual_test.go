@@ -73,7 +73,7 @@ func (c *company) followTranscript(page, heading string) {
 	shown := transcript.FindStringSubmatch(manual.Section(c.t, page, heading))
 
 	normal := func(text string) string { return spaces.ReplaceAllString(varying.ReplaceAllString(text, ""), " ") }
-	if out := c.run(shown[1] + " 2>progress"); normal(out) != normal(shown[2]) {
+	if out := c.run(c.localize(shown[1]) + " 2>progress"); normal(out) != normal(shown[2]) {
 		c.t.Errorf("%s shows:\n%s\nbut the output is:\n%s", page, shown[2], out)
 	}
 }
@@ -280,7 +280,7 @@ func (c *company) followProcedure(command string) {
 		}
 	}
 
-	tooltest.WantLine(t, out, transcript.FindStringSubmatch(manual.Section(t, restorePage, restoreSection))[1])
+	tooltest.WantLine(t, out, c.localize(transcript.FindStringSubmatch(manual.Section(t, restorePage, restoreSection))[1]))
 	c.start("data")
 	c.followChecks("Repeating the lost changes")
 

@@ -39,7 +39,8 @@ INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
 
 	for _, step := range []string{"3. Preview the move", "4. Stop the applications, and advance"} {
 		shown := transcript.FindStringSubmatch(manual.Section(t, page, step))
-		must.OK(t, manual.CheckOutput(shown[1], shown[2], c.run(shown[1]+" 2>progress | grep -v superuser")))
+		out := c.run(c.localize(shown[1]) + " 2>progress | grep -v superuser")
+		must.OK(t, manual.CheckOutput(shown[1], shown[2], out))
 	}
 
 	shop.Exec(code("5. Switch to seqd", 0))
@@ -91,7 +92,7 @@ CREATE SEQUENCE orders MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuf
 	ids.Exec(code[0])
 	ids.Exec(code[1])
 
-	here := strings.NewReplacer("pg_dump", pgserver.Program(t, "pg_dump"),
+	here := strings.NewReplacer("sudo pg_dump", pgserver.Program(t, "pg_dump"),
 		"host=/run/seqd port=5433 dbname=ids user=postgres", ids.DSN(),
 		"host=pg1 dbname=shop user=postgres", shop.DSN())
 	tooltest.Shell(t, t.TempDir(), []string{here.Replace(code[2])})

@@ -205,8 +205,8 @@ func (o *office) restoreDuring(documents []string) {
 // followRunbook takes steps 2 to 5, and returns the gaps that the last one lists.
 func (o *office) followRunbook() sqltest.Rows {
 	code := manual.Code(o.t, "docs/runbook.md", "A late writer")
-	list := strings.TrimSpace(code[0])
-	assign := code[3]
+	list := strings.TrimPrefix(strings.TrimSpace(code[0]), "sudo ")
+	assign := strings.TrimPrefix(strings.TrimSpace(code[3]), "sudo ")
 	listGaps := code[4]
 
 	var freed [][]string
