@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,6 +22,8 @@ const (
 	editSettings = "echo 'node-id: edited' >>" + settings
 	// question is part of dpkg's error when it asks about a conffile and has no terminal.
 	question = "conffile prompt"
+	// readable and protected are the mode and the owners of the settings before and since 2.0.0.
+	readable, protected = "644 root:root", "640 root:seqd"
 )
 
 // testSettings checks what each operation of dpkg does to the settings.
@@ -33,6 +36,8 @@ func testSettings(t *testing.T, deb string) {
 		"failed first installation":      failedFirstInstallation,
 		"existing file":                  existingSettings,
 		"symbolic link":                  linkedSettings,
+		"chosen permissions":             chosenPermissions,
+		"existing group":                 existingGroup,
 		"deleted file":                   deletedSettings,
 		"upgrade stopped at a question":  upgradeAfterQuestion,
 		"earlier release not configured": upgradeBeforeConfiguration,
@@ -91,11 +96,23 @@ func (s *system) fails(script, want string) {
 // keeps runs dpkg, and checks that it succeeds and leaves the settings as they are. It returns dpkg's output.
 func (s *system) keeps(args string) string {
 	s.t.Helper()
+	return s.changes(args, strings.NewReplacer())
+}
 
-	const describe = "exec 2>&1; stat -c '%N %a %U' " + settings + " && md5sum " + settings + " || true"
+// protects is like keeps, but the settings must become unreadable for other users.
+func (s *system) protects(args string) string {
+	s.t.Helper()
+	return s.changes(args, strings.NewReplacer(readable, protected))
+}
+
+// changes runs dpkg, and checks that the description of the settings changes only by the given replacements.
+func (s *system) changes(args string, change *strings.Replacer) string {
+	s.t.Helper()
+
+	const describe = "exec 2>&1; f=" + settings + "; stat -c %N $f && stat -L -c '%a %U:%G' $f && md5sum $f || true"
 	before := s.sh(describe)
 	out := s.sh(dpkg + " " + args)
-	if after := s.sh(describe); after != before {
+	if after := s.sh(describe); after != change.Replace(before) {
 		s.t.Fatalf("dpkg %s changed the settings from\n%sto\n%s\n%s", args, before, after, out)
 	}
 
@@ -111,8 +128,8 @@ func (s *system) creates(args string) {
 	}
 
 	s.sh("cmp " + settingsTemplate + " " + settings + "; grep -x 'data-dir: /var/lib/seqd' " + settings)
-	const want = "/etc/seqd 755 root\n" + settings + " 644 root\n"
-	if got := s.sh("stat -c '%n %a %U' /etc/seqd /etc/seqd/*"); got != want {
+	const want = "/etc/seqd 755 root:root\n" + settings + " " + protected + "\n"
+	if got := s.sh("stat -c '%n %a %U:%G' /etc/seqd /etc/seqd/*"); got != want {
 		s.t.Errorf("dpkg %s created\n%swant\n%s", args, got, want)
 	}
 }
@@ -177,15 +194,46 @@ func linkedSettings(s *system) {
 	s.purge()
 	s.sh("test -s /srv/seqd.yaml")
 
-	s.sh(dpkg + " --install /0.9.0.deb; ln -sf /srv/seqd.yaml " + settings)
+	s.sh(dpkg + " --install /0.9.0.deb; chmod 644 /srv/seqd.yaml; ln -sf /srv/seqd.yaml " + settings)
 	s.keeps("--install /new.deb")
+}
+
+// chosenPermissions checks that the package keeps a mode or an owner that an administrator has chosen.
+func chosenPermissions(s *system) {
+	s.creates("--install /new.deb")
+	s.sh("chown root:root " + settings + "; chmod 644 " + settings)
+	s.keeps("--install /new.deb")
+	s.keeps("--remove seqd")
+	s.keeps("--install /new.deb")
+
+	for _, choose := range []string{"chmod 664", "chgrp daemon", "chown daemon", "dpkg-statoverride --add root root 644"} {
+		s.purge()
+		s.sh(dpkg + " --install /0.9.0.deb; " + choose + " " + settings)
+		s.keeps("--install /new.deb")
+	}
+
+	s.purge() // The override remains.
+	if got := s.sh(dpkg + " --install /new.deb >/dev/null 2>&1; stat -c '%a %U:%G' " + settings); got != readable+"\n" {
+		s.t.Errorf("a first installation ignores dpkg-statoverride: got %s", got)
+	}
+}
+
+func existingGroup(s *system) {
+	s.sh("groupadd --system seqd")
+	s.creates("--install /new.deb")
+	s.sh("runuser -u seqd -- test -r " + settings)
 }
 
 func deletedSettings(s *system) {
 	s.sh(dpkg + " --install /0.9.0.deb; rm " + settings)
-	if out := s.keeps("--install /new.deb"); !strings.Contains(out, settings+" is missing") {
-		s.t.Errorf("an upgrade does not report the missing settings:\n%s", out)
+	_, advice, _ := strings.Cut(s.keeps("--install /new.deb"), settings+" is missing")
+	command := regexp.MustCompile(`sudo (install .*) &&`).FindStringSubmatch(advice)
+	if command == nil {
+		s.t.Fatalf("an upgrade does not say how to replace the missing settings:\n%s", advice)
 	}
+
+	s.sh(strings.Replace(command[1], "FILE", settingsTemplate, 1))
+	s.sh("runuser -u seqd -- test -r " + settings + "; rm " + settings)
 
 	// dpkg makes this call after a failed removal. It has no version, like that of a first installation.
 	s.sh("DPKG_MAINTSCRIPT_PACKAGE=seqd /var/lib/dpkg/info/seqd.postinst abort-remove; test ! -e " + settings)
@@ -196,7 +244,7 @@ func deletedSettings(s *system) {
 func upgradeAfterQuestion(s *system) {
 	s.sh(dpkg + " --install /0.8.0.deb; " + editSettings)
 	s.fails(dpkg+" --install /0.9.0.deb", question)
-	s.keeps("--install /new.deb")
+	s.protects("--install /new.deb")
 	s.purge()
 }
 
@@ -207,20 +255,20 @@ func upgradeBeforeConfiguration(s *system) {
 
 	s.sh("mkdir /etc/seqd; " + editSettings)
 	s.fails(dpkg+" --install /0.9.0.deb", question)
-	s.keeps("--install /new.deb")
+	s.protects("--install /new.deb")
 }
 
 func upgradeAfterRemoval(s *system) {
 	s.sh(dpkg + " --install /0.8.0.deb; " + editSettings)
 	s.keeps("--remove seqd")
-	s.keeps("--install /new.deb")
+	s.protects("--install /new.deb")
 }
 
 // upgradeSettings upgrades from a release after running the script edit.
 func upgradeSettings(s *system, release, edit string) {
 	s.sh(dpkg + " --install /" + release + ".deb; " + edit)
-	if out := s.keeps("--install /new.deb"); strings.Contains(out, "/etc/seqd") {
-		s.t.Errorf("the upgrade has a message about /etc/seqd:\n%s", out)
+	if out := s.protects("--install /new.deb"); strings.Count(out, "/etc/seqd") != 1 {
+		s.t.Errorf("want one message about /etc/seqd, which says who can read the settings:\n%s", out)
 	}
 
 	s.keeps("--install /new.deb")
@@ -267,7 +315,7 @@ func upgradeService(s *site, release string) {
 		"seqd cert --bundle 192.0.2.1",
 		"sudo seqd cert --install seqd-tls/192.0.2.1.tar",
 		"sudo systemctl restart seqd",
-		`psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders" -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`,
+		`sudo psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders" -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`,
 	} {
 		s.enter(db1, line)
 	}

@@ -21,6 +21,7 @@ type File struct {
 	Body   []byte
 	Link   string // Target of a symbolic link. Only tar archives and images can contain links.
 	Owner  int    // Numeric user and group ID.
+	Group  string // Name of the group, if it is not root. Only an .rpm can have one, which its script "pre" must create.
 	Config bool   // A configuration file, whose local changes survive an upgrade.
 }
 

@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/google/rpmpack"
@@ -49,7 +50,7 @@ func RPM(w io.Writer, p *Package) error {
 			Mode:  uint(f.Mode.Perm()),
 			Body:  f.Body,
 			Owner: "root",
-			Group: "root",
+			Group: cmp.Or(f.Group, "root"),
 			MTime: uint32(p.When.Unix()),
 			Type:  kind,
 		})

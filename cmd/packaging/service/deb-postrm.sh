@@ -14,6 +14,6 @@ if [ "$1" = purge ]; then
   # Losing the sequence positions would cause duplicate values, so even a purge keeps the data
   # directory and the user who owns it.
   if ! rmdir /var/lib/seqd 2>/dev/null && [ -d /var/lib/seqd ]; then
-    echo "The data in /var/lib/seqd was kept. To delete it, run: rm -r /var/lib/seqd; userdel seqd" >&2
+    echo "The data in /var/lib/seqd was kept. To delete it, run: sudo rm -r /var/lib/seqd; sudo userdel seqd" >&2
   fi
 fi
