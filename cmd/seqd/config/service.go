@@ -87,16 +87,17 @@ func (d serviceDefaults) anyNode() *AnyNode {
 	return nil
 }
 
-// service returns the service's configuration. It returns nil if there is no service, or if the user has no
-// permission to read the file.
+// errNeedsSudo means that the user has no permission to read ServiceFile.
+var errNeedsSudo = errors.New("to administer the service, use sudo")
+
+// service returns the service's configuration, or nil if there is no service.
 func (d serviceDefaults) service() (*Serve, error) {
 	s, err := readService()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case errors.Is(err, fs.ErrPermission):
-		d.note("no permission to read %s; to administer the service, use sudo", ServiceFile)
-		return nil, nil
+		return nil, fmt.Errorf("no permission to read %s; %w", ServiceFile, errNeedsSudo)
 	case err != nil:
 		return nil, fmt.Errorf("%w\nFix the file, or pass --config /dev/null to ignore it", err)
 	}
@@ -122,6 +123,15 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 	}
 
 	s, err := d.service()
+	if errors.Is(err, errNeedsSudo) {
+		// Without certificates, nothing shows that the default address leads to the cluster that the user means.
+		if !nodeGiven && !certificatesGiven {
+			return fmt.Errorf("%w. For another server, pass --node HOST:PORT", err)
+		}
+
+		d.note("connecting to %s without the service's settings: %v", n.Node, err)
+		return nil
+	}
 	if s == nil {
 		return err
 	}
@@ -176,6 +186,7 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 	}
 
 	s, _ := readService()
+	d.noteOwnDirectory(r.DataDir)
 	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
 		var err error
 		s, err = d.service()
@@ -208,17 +219,29 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 	return nil
 }
 
+// noteOwnDirectory tells an ordinary user that a command writes to the default directory, and not to the service's.
+func (d serviceDefaults) noteOwnDirectory(dir string) {
+	if !d.given("data-dir") && !exists(dir) && exists(ServiceFile) && !administersService() {
+		d.note("using the data directory %s, and not that of the packaged seqd service; %v", dir, errNeedsSudo)
+	}
+}
+
 // vacant reports whether a directory is missing, or holds no cluster. A waiting server keeps some files there.
 func vacant(dir string) bool { return !exists(filepath.Join(dir, "identity.json")) }
 
 // serviceFileForInit returns the arguments with which "seqd init" reads the service's settings, or nil. It does so if
 // the user administers the service, and names neither another configuration file nor another data directory.
 func serviceFileForInit(ctx *kong.Context, cli *CLI) []string {
-	if !is[*Init](ctx) || cli.Config != "" || !exists(ServiceFile) || !administersService() {
+	if !is[*Init](ctx) || cli.Config != "" || !exists(ServiceFile) {
 		return nil
 	}
 
 	d := serviceDefaults{ctx}
+	if !administersService() {
+		d.noteOwnDirectory(cli.Init.DataDir)
+		return nil
+	}
+
 	args := []string{"--config", ServiceFile}
 	switch s, err := readService(); {
 	case d.given("data-dir") && (err != nil || !samePath(cli.Init.DataDir, s.DataDir)):
