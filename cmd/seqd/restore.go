@@ -55,7 +55,8 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		o.oldArchive = "the URL from which this file was read" // Such a file does not name its archive.
 	}
 
-	_, err = io.WriteString(out, "\n"+alternative+"Otherwise:\n\n"+o.serverSteps()+holdSteps(founded.Skipped.Sequences > 0))
+	steps := o.withSudo(o.serverSteps() + holdSteps(founded.Skipped.Sequences > 0))
+	_, err = io.WriteString(out, "\n"+alternative+"Otherwise:\n\n"+steps)
 	return err
 }
 

@@ -31,7 +31,7 @@ func restoreArchive(ctx context.Context, c *config.Restore, out io.Writer) error
 		text += "Before you start the clients, check that the cluster is healthy:\n  seqd health\n"
 	}
 
-	_, err = io.WriteString(out, "\n"+text)
+	_, err = io.WriteString(out, "\n"+o.withSudo(text))
 	return err
 }
 

@@ -33,11 +33,21 @@ const rehearsal = "If this was a rehearsal, it has succeeded: the archive is int
 
 // recoverySteps returns the steps after a recovery. The directory can be a copy of production's, with its archive.
 func recoverySteps(dataDir, oldArchive string, hasSequences bool) string {
-	text := outcome{dataDir: dataDir, oldArchive: oldArchive}.serverSteps() + holdSteps(hasSequences)
+	o := outcome{dataDir: dataDir, oldArchive: oldArchive}
+	text := o.withSudo(o.serverSteps() + holdSteps(hasSequences))
 	if oldArchive == "" {
 		return text
 	}
 	return testCopy + "Otherwise:\n\n" + text
+}
+
+// withSudo adds sudo to the commands in the steps if they need it, because the server has another OS user.
+func (o outcome) withSudo(steps string) string {
+	sudo := config.Sudo()
+	if sudo == "" && config.ServiceUserFor(o.dataDir) != "" {
+		sudo = "sudo "
+	}
+	return strings.NewReplacer("seqd health", sudo+"seqd health", "seqd advance", sudo+"seqd advance").Replace(steps)
 }
 
 // serverSteps returns what the operator must do before the new cluster accepts clients.

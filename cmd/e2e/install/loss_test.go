@@ -14,7 +14,7 @@ const (
 	recoveryPage = "docs/backup-and-recovery.md"
 	stepOne      = "1. Stop the old cluster and its clients"
 	// advanceCommand is step 3 of the restore procedure.
-	advanceCommand = "seqd advance ids.yaml --resume"
+	advanceCommand = "sudo seqd advance ids.yaml --resume"
 )
 
 // lossOfAllDisks restores three services from a file, from the archive, and from a file that replaces the archive.
@@ -26,7 +26,7 @@ func lossOfAllDisks(s *site) {
 
 	db1 := s.nodes[0]
 	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
-	const psql = "psql -h /run/seqd -p 5433 -U postgres -v ON_ERROR_STOP=1 -Atq"
+	const psql = "sudo psql -h /run/seqd -p 5433 -U postgres -v ON_ERROR_STOP=1 -Atq"
 
 	l, err := netlab.ListenBeside(s.client.holder.Process.Pid, "192.0.2.254:5432")
 	must.OK(t, err)
@@ -59,8 +59,9 @@ func lossOfAllDisks(s *site) {
 	s.afterLoss(func() {
 		restore := section(t, recoveryPage, "Restoring a backup")[0].Commands[0]
 		s.failure(db1, restore)
-		if out := s.output(db1, restore+" --detach"); !strings.Contains(out, "DROP TABLE seqd_archive") {
-			t.Fatalf("the restore does not say to drop the table:\n%s", out)
+		out := s.output(db1, restore+" --detach")
+		if !strings.Contains(out, "DROP TABLE seqd_archive") || !strings.HasSuffix(out, "  "+advanceCommand+"\n") {
+			t.Fatalf("the restore does not say to drop the table, and then to advance:\n%s", out)
 		}
 
 		app.dropArchive()

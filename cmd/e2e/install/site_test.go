@@ -140,7 +140,9 @@ func (h *host) shell(user int, line string) *exec.Cmd {
 // typed returns the command for a line that the operator types.
 func (h *host) typed(prefix, line string) *exec.Cmd {
 	if rest, sudo := strings.CutPrefix(line, "sudo "); sudo && h.init == 0 {
-		return h.shell(0, prefix+rest)
+		cmd := h.shell(0, prefix+rest)
+		cmd.Env = append(cmd.Env, "SUDO_COMMAND="+rest)
+		return cmd
 	}
 	if strings.Contains(line, "| sudo ") && h.init == 0 {
 		return h.shell(0, prefix+strings.ReplaceAll(line, "| sudo ", "| "))

@@ -45,7 +45,7 @@ func (a *Advance) ResumeCommand() string {
 		file = "./" + file
 	}
 
-	command := "seqd advance " + phrase.ShellPath(file) + " --resume"
+	command := Sudo() + "seqd advance " + phrase.ShellPath(file) + " --resume"
 	if a.Margin != nil {
 		command += fmt.Sprintf(" --margin %d", *a.Margin)
 	}

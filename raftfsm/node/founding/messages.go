@@ -44,8 +44,11 @@ func (f Facts) nothingFound() Decision {
 	if f.Archive != "" {
 		others += "If an archive has it, check that --archive names that database. "
 	}
-	lost := "If it is lost, " + hold.Restore + ": " +
-		`on one node, run "` + f.Own.Restore + `", and then "seqd advance ids.yaml --resume". `
+	advance := "seqd advance ids.yaml --resume"
+	if strings.HasPrefix(f.Own.Restore, "sudo ") {
+		advance = "sudo " + advance
+	}
+	lost := "If it is lost, " + hold.Restore + `: on one node, run "` + f.Own.Restore + `", and then "` + advance + `". `
 	first := "If this is the first start, "
 	if f.Own.BeforeInit != "" {
 		first += f.Own.BeforeInit + ", and "
