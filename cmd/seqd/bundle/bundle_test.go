@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -38,9 +39,82 @@ func content(path string) string {
 	return string(text)
 }
 
+const ownRule = "hostssl all joe all cert\n"
+
+// generatedRules is the file that seqd cert of 1.x wrote.
+const generatedRules = `# Client authentication rules, in PostgreSQL's format. The first matching line applies.
+# To reload this file, run SELECT pg_reload_conf() or send SIGHUP to the server.
+#
+# TYPE    DATABASE  USER  ADDRESS       METHOD
+local     all       all                 trust
+host      all       all   127.0.0.1/32  trust
+host      all       all   ::1/128       trust
+hostssl   all       all   all           scram-sha-256
+`
+
+// withRules returns a directory for certificates that has a rules file.
+func withRules(t *testing.T, rules string) string {
+	dir := t.TempDir()
+	must.OK(t, os.WriteFile(filepath.Join(dir, certs.RulesFile), []byte(rules), 0o644))
+	return dir
+}
+
+func TestOnlyOwnRulesAreInstalled(t *testing.T) {
+	for dir, want := range map[string]string{
+		t.TempDir():                          "",
+		withRules(t, generatedRules):         "",
+		withRules(t, generatedRules+ownRule): generatedRules + ownRule,
+	} {
+		useService(t, "")
+		var out strings.Builder
+		flags := config.BundleFlags{Bundle: []string{"192.0.2.1"}}
+		must.OK(t, Create(&config.Cert{Dir: dir, Days: 1, BundleFlags: flags}, &out))
+		must.OK(t, Install(filepath.Join(dir, "192.0.2.1.tar"), io.Discard, io.Discard))
+
+		settings := content(config.ServiceFile)
+		if got := content(installed(certs.RulesFile)); got != want ||
+			strings.Contains(settings, "hba-file") != (want != "") ||
+			strings.Contains(out.String(), "authentication rules") != (want != "") {
+			t.Errorf("got the rules %q, want %q, with the settings and the output:\n%s%s", got, want, settings, &out)
+		}
+	}
+}
+
+func TestUnsafeSettingsAreRejected(t *testing.T) {
+	for _, c := range []struct{ settings, want string }{
+		{"allow-unauthenticated: on\n", "anyone on the network"},
+		{"allow-unauthenticated: off\n", ""},
+		{"allow-unauthenticated: on\nlisten: 0.0.0.0:5433\n", ""},
+		{"hba-file: RULES\n", "Remove hba-file"},
+	} {
+		useService(t, "")
+		settings := strings.Replace(c.settings, "RULES", installed(certs.RulesFile), 1)
+		must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
+
+		err := Install(create(t, t.TempDir(), 1, "192.0.2.1"), io.Discard, io.Discard)
+		unchanged := content(config.ServiceFile) == settings
+		if unchanged != (c.want != "") || (err != nil) != unchanged || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%q: got %v, want %q", c.settings, err, c.want)
+		}
+	}
+}
+
+// A tar file that ends between two members is valid, so this test cuts the bundle at every block.
+func TestTruncatedBundle(t *testing.T) {
+	useService(t, "")
+	whole := content(create(t, withRules(t, ownRule), 1, "192.0.2.1", "192.0.2.2"))
+	file := filepath.Join(t.TempDir(), "bundle.tar")
+	for size := 0; size < len(strings.TrimRight(whole, "\x00")); size += 512 {
+		must.OK(t, os.WriteFile(file, []byte(whole[:size]), 0o600))
+		if _, err := read(file); err == nil || !strings.Contains(err.Error(), "not a complete bundle") {
+			t.Errorf("%d of %d bytes: got %v", size, len(whole), err)
+		}
+	}
+}
+
 func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	useService(t, "listen: 127.0.0.1:6433") // The last line has no newline.
-	dir := t.TempDir()
+	dir := withRules(t, ownRule)
 	must.OK(t, Install(create(t, dir, 1, "2001:db8::1,192.0.2.9", "2001:db8::2"), io.Discard, io.Discard))
 	must.OK(t, os.WriteFile(installed(certs.RulesFile), []byte("edited"), 0o644))
 	settings := content(config.ServiceFile)
@@ -60,12 +134,14 @@ func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	}
 }
 
-// The manual of 1.1.0 has left two settings in the file that a bundle no longer has.
+// A machine that 1.1.0 has set up has settings that a bundle no longer has.
 func TestRenewalKeepsEarlierSettings(t *testing.T) {
 	useService(t, "")
 	bundle := create(t, t.TempDir(), 1, "192.0.2.1", "192.0.2.2", "192.0.2.3")
 	must.OK(t, Install(bundle, io.Discard, io.Discard))
-	settings := content(config.ServiceFile) + "bootstrap-expect: 3\nexisting-cluster: true\n"
+	must.OK(t, os.WriteFile(installed(certs.RulesFile), []byte(generatedRules), 0o644))
+	settings := content(config.ServiceFile) + "bootstrap-expect: 3\nexisting-cluster: true\n" +
+		"hba-file: " + installed(certs.RulesFile) + "\n"
 	must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
 
 	var warnings strings.Builder
@@ -100,13 +176,12 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 
 	for _, c := range []struct{ want, bundle, edit string }{
 		{want: "not a complete bundle", bundle: "some text"},
-		{want: "not a complete bundle", bundle: good[:len(good)/2]},
 		{want: "unexpected member", bundle: string(outside)},
 		{want: "is damaged", bundle: strings.Replace(good, "BEGIN PRIVATE", "BEGIN PRIVATX", 1)},
 		{want: "this machine is 192.0.2.1", bundle: content(filepath.Join(dir, "192.0.2.2.tar"))},
 		{want: "not signed by the CA", bundle: content(create(t, t.TempDir(), 1, "192.0.2.1", "192.0.2.2"))},
 		{want: "expired", bundle: content(create(t, t.TempDir(), -1, "192.0.2.1"))},
-		{want: "would not start", bundle: good, edit: "allow-unauthenticated: on\n"},
+		{want: "would not start", bundle: good, edit: "ident-file: /dev/null\n"},
 	} {
 		useService(t, "")
 		must.OK(t, Install(create(t, dir, 1, "192.0.2.1", "192.0.2.2"), io.Discard, io.Discard))

@@ -17,6 +17,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
+	"seqd/server/hba"
 )
 
 // settingsFile is the member of a bundle that holds settings, one on each line. All other members are installed in
@@ -48,6 +49,9 @@ func Create(cfg *config.Cert, out io.Writer) error {
 	}
 
 	b := builder{clients: clients}
+	if b.rules, err = ownRules(clients.Path(certs.RulesFile)); err != nil {
+		return err
+	}
 	if len(cfg.Bundle) > 1 {
 		if b.nodes, err = certs.OpenSet(clients.Path(certs.NodesDir), cfg.Days); err != nil {
 			return err
@@ -68,6 +72,11 @@ func Create(cfg *config.Cert, out io.Writer) error {
 		report += line
 	}
 
+	if b.rules != nil {
+		report += fmt.Sprintf("They contain your authentication rules from %s. A machine that already has rules keeps those.\n",
+			clients.Path(certs.RulesFile))
+	}
+
 	authority := "the existing CA"
 	if clients.Created {
 		authority = "a new CA"
@@ -86,11 +95,21 @@ Only for a new cluster, then run on one machine:
 	return err
 }
 
+// ownRules returns the authentication rules in a file, or nil if the operator has not written or edited one.
+func ownRules(file string) ([]byte, error) {
+	rules, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) || hba.IsGenerated(rules) {
+		return nil, nil
+	}
+	return rules, err
+}
+
 // builder holds what all bundles of a cluster have in common.
 type builder struct {
 	clients *certs.Set
 	nodes   *certs.Set // Nil if there is only one machine.
 	join    []string   // Cluster ports of all machines.
+	rules   []byte     // Nil if the server's default logins apply.
 }
 
 // write saves the bundle for a machine with the given names, and returns a line that describes it.
@@ -100,20 +119,22 @@ func (b builder) write(hosts []string) (string, error) {
 		return "", err
 	}
 
-	ca, errCA := os.ReadFile(b.clients.Path(certs.CACert))
-	rules, errRules := os.ReadFile(b.clients.Path(certs.RulesFile))
-	if err := errors.Join(errCA, errRules); err != nil {
+	ca, err := os.ReadFile(b.clients.Path(certs.CACert))
+	if err != nil {
 		return "", err
 	}
 
 	members := []member{
 		{certs.CACert, ca},
-		{certs.RulesFile, rules},
 		{certs.ServerKey, server.KeyPEM},
 		{certs.ServerCert, server.CertPEM},
 	}
-	settings := fmt.Sprintf("listen: 0.0.0.0:5433\nhba-file: %s\ntls-cert: %s\ntls-key: %s\n",
-		installed(certs.RulesFile), installed(certs.ServerCert), installed(certs.ServerKey))
+	settings := fmt.Sprintf("listen: 0.0.0.0:5433\ntls-cert: %s\ntls-key: %s\n",
+		installed(certs.ServerCert), installed(certs.ServerKey))
+	if b.rules != nil {
+		members = append(members, member{certs.RulesFile, b.rules})
+		settings += "hba-file: " + installed(certs.RulesFile) + "\n"
+	}
 	if b.nodes != nil {
 		more, clusterSettings, err := b.forCluster(hosts)
 		if err != nil {

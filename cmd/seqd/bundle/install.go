@@ -158,7 +158,7 @@ func (b *contents) unpack(archive *tar.Reader) error {
 	}
 
 	// The settings are the last member, so a truncated bundle lacks them.
-	for _, name := range []string{certs.CACert, certs.RulesFile, certs.ServerCert, settingsFile} {
+	for _, name := range []string{certs.CACert, certs.ServerCert, settingsFile} {
 		if b.content(name) == nil {
 			return fmt.Errorf("%s is missing", name)
 		}
@@ -225,31 +225,52 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 		text += "\n\n" + added
 	}
 
-	if err := validate(text); err != nil {
+	server, err := parse(text)
+	if err != nil {
 		return "", nil, fmt.Errorf("the service would not start with the bundle's settings: %w\nThe settings to add are:\n%s",
 			err, strings.TrimSpace(added))
 	}
 
-	return added, warnings, nil
+	return added, warnings, b.checkLogins(server, have["listen"] == "")
 }
 
-// validate checks the text of a configuration file as the server would.
-func validate(text string) error {
+// checkLogins returns an error if the service would accept anyone at a new address, or would lack its rules.
+func (b *contents) checkLogins(server *config.Serve, addsAddress bool) error {
+	if server.AllowUnauthenticated && addsAddress {
+		return fmt.Errorf("%s has allow-unauthenticated, so anyone on the network could log in as a superuser with the bundle's settings; remove that setting",
+			config.ServiceFile)
+	}
+
+	rules := installed(certs.RulesFile)
+	_, err := os.Stat(rules)
+	if server.HBAFile == rules && errors.Is(err, fs.ErrNotExist) && b.content(certs.RulesFile) == nil {
+		return fmt.Errorf("the service would not start, because hba-file names %s, which neither this machine nor the bundle has. "+
+			"Remove hba-file from %s, or save your rules as seqd-tls/%s and create the bundle again",
+			rules, config.ServiceFile, certs.RulesFile)
+	}
+
+	return nil
+}
+
+// parse reads the text of a configuration file as the server would.
+func parse(text string) (*config.Serve, error) {
 	f, err := os.CreateTemp("", "seqd-*.yaml")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer os.Remove(f.Name())
 
 	_, err = f.WriteString(text)
 	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if _, _, err := config.Parse([]string{"--config", f.Name()}, io.Discard, io.Discard, func(int) {}); err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), f.Name(), config.ServiceFile))
+		return nil, err
 	}
 
-	return nil
+	cli, _, err := config.Parse([]string{"--config", f.Name()}, io.Discard, io.Discard, func(int) {})
+	if err != nil {
+		return nil, errors.New(strings.ReplaceAll(err.Error(), f.Name(), config.ServiceFile))
+	}
+
+	return &cli.Serve, nil
 }
 
 // lostNames returns a warning for each name that the installed server certificate has and the new one lacks.
