@@ -3,20 +3,6 @@
 # To apply a change to this file, follow docs/kubernetes.md#updating. A rollout can restart a pod while another one is
 # down, which stops the cluster.
 
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: seqd
-  labels: {app.kubernetes.io/name: seqd}
-data:
-  # Authentication rules. The Unix socket, which "kubectl exec seqd-0 -- psql" uses, needs no password. It is on
-  # the data volume. Do not trust 127.0.0.1: a sidecar proxy forwards every client from that address.
-  # Only if the pods have no such proxy, you can let "kubectl port-forward" connect without a password. To do so, insert
-  # "host all all 127.0.0.1/32 trust" before the last rule.
-  pg_hba.conf: |
-    local    all  all       trust
-    hostssl  all  all  all  scram-sha-256
----
 # The service for clients. It routes to any node that is ready.
 apiVersion: v1
 kind: Service
@@ -101,7 +87,8 @@ spec:
         - {name: TMPDIR, value: /var/lib/seqd}  # For seqd advance, because the root file system is read-only.
         # Without a host, each port accepts both IPv4 and IPv6, whichever the cluster uses.
         - {name: SEQD_LISTEN, value: ":5433"}
-        - {name: SEQD_HBA_FILE, value: /etc/seqd/rules/pg_hba.conf}
+        # Clients need TLS and their role's password. From 127.0.0.1, as through "kubectl port-forward", they need only
+        # the password. "kubectl exec seqd-0 -- psql" needs neither, because it uses the Unix socket on the data volume.
         - {name: SEQD_TLS_CERT, value: /etc/seqd/server/tls.crt}
         - {name: SEQD_TLS_KEY, value: /etc/seqd/server/tls.key}
         - {name: SEQD_ADMIN_LISTEN, value: ":9433"}
@@ -149,13 +136,10 @@ spec:
           capabilities: {drop: [ALL]}
         volumeMounts:
         - {name: data, mountPath: /var/lib/seqd}
-        - {name: rules, mountPath: /etc/seqd/rules, readOnly: true}
         - {name: server, mountPath: /etc/seqd/server, readOnly: true}
         - {name: nodes, mountPath: /etc/seqd/nodes, readOnly: true}
         - {name: archive, mountPath: /etc/seqd/archive, readOnly: true}
       volumes:
-      - name: rules
-        configMap: {name: seqd}
       - name: server
         secret: {secretName: seqd-server, defaultMode: 0440}
       - name: nodes

@@ -114,7 +114,13 @@ func (c *container) command(user int, args ...string) *exec.Cmd {
 // start starts the entry point.
 func (c *container) start(args ...string) *container {
 	c.t.Helper()
-	process, err := proc.Start(c.command(imageUser, slices.Concat(c.image.Entrypoint, args)...), syscall.SIGKILL, nil)
+	return c.startAs(imageUser, args...)
+}
+
+// startAs is like start, with the option --user.
+func (c *container) startAs(user int, args ...string) *container {
+	c.t.Helper()
+	process, err := proc.Start(c.command(user, slices.Concat(c.image.Entrypoint, args)...), syscall.SIGKILL, nil)
 	must.OK(c.t, err)
 	c.t.Cleanup(func() { _ = end(process, syscall.SIGKILL) })
 	c.process = process

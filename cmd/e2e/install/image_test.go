@@ -22,6 +22,7 @@ func TestImage(t *testing.T) {
 	lab := netlab.ForTest(t, 3)
 	i := unpackImage(t)
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i.forTests, lab) })
+	t.Run("logins", func(t *testing.T) { testImageLogins(t, i.forTests) })
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i.forTests) })
 	t.Run("init beside", func(t *testing.T) { testInitBeside(t, i) })
 	t.Run("init before", func(t *testing.T) { testInitBefore(t, i) })
@@ -130,6 +131,33 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	// A bind mount that belongs to root.
 	c = i.create(t, ownNetwork, env, mount{t.TempDir(), "/var/lib/postgresql/data"})
 	c.expect(1, "user 65532 cannot write to the data directory", i.Entrypoint...)
+}
+
+// testImageLogins runs the usual health checks, as the server's user and as root.
+func testImageLogins(t *testing.T, i *image) {
+	const socket, tcp = "psql -c 'select 1'", "psql -h localhost -c 'select 1'"
+	for _, x := range []struct {
+		env    string
+		user   int
+		checks []string
+	}{
+		{"POSTGRES_PASSWORD=secret", imageUser, []string{socket, "PGPASSWORD=secret " + tcp}},
+		{"POSTGRES_PASSWORD=secret SEQD_EPHEMERAL=true", 1234, []string{socket, "PGPASSWORD=secret " + tcp}},
+		{"POSTGRES_HOST_AUTH_METHOD=trust", 1234, []string{socket, tcp}},
+		{"", imageUser, []string{socket}},
+		{"SEQD_EPHEMERAL=true", imageUser, []string{socket}},
+	} {
+		c := i.create(t, ownNetwork, strings.Fields(x.env)).startAs(x.user).awaitLog("ready:", 1)
+		for _, user := range []int{x.user, 0} {
+			for _, check := range append(x.checks, "pg_isready", "pg_isready -h localhost") {
+				if out, err := c.command(user, "sh", "-c", check).CombinedOutput(); err != nil {
+					t.Errorf("%s as user %d, in a container with %+v: %v\n%s", check, user, x, err, out)
+				}
+			}
+		}
+
+		c.stop()
+	}
 }
 
 func testSlowInitialization(t *testing.T, i *image) {

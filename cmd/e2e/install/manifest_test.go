@@ -38,7 +38,6 @@ type manifest struct {
 		Template    *manifest
 		JobTemplate *manifest `yaml:"jobTemplate"`
 	}
-	Data map[string]string // Set only in a ConfigMap.
 }
 
 type podSpec struct {
@@ -113,17 +112,16 @@ func readObjects(t *testing.T, name string) map[string]manifest {
 	return objects
 }
 
-// readManifests returns the StatefulSet and the authentication rules of the Kubernetes manifests.
-func readManifests(t *testing.T) (set manifest, rules string) {
+// statefulSet returns the StatefulSet of the Kubernetes manifests.
+func statefulSet(t *testing.T) manifest {
 	t.Helper()
-	objects := readObjects(t, "seqd.yaml")
-	return objects["StatefulSet"], objects["ConfigMap"].Data["pg_hba.conf"]
+	return readObjects(t, "seqd.yaml")["StatefulSet"]
 }
 
 // shippedPods returns the pods of the servers, of a maintenance and of a backup.
 func shippedPods(t *testing.T) (server, maintenance, backup manifest) {
 	t.Helper()
-	set, _ := readManifests(t)
+	set := statefulSet(t)
 	job := readObjects(t, "backup.yaml")["CronJob"].Spec.JobTemplate
 	return *set.Spec.Template, readObjects(t, "maintenance.yaml")["Pod"], *job.Spec.Template
 }
@@ -207,23 +205,9 @@ func TestComposeNeedsNoVariable(t *testing.T) {
 	})
 }
 
-// TestPodRequiresPasswordOverTCP checks that no address is trusted, because a sidecar proxy connects from 127.0.0.1.
-func TestPodRequiresPasswordOverTCP(t *testing.T) {
-	_, rules := readManifests(t)
-	if !strings.Contains(rules, "hostssl") {
-		t.Fatalf("the rules accept no TCP connection:\n%s", rules)
-	}
-
-	for rule := range strings.Lines(rules) {
-		if f := strings.Fields(rule); f[0] != "local" && f[len(f)-1] != "scram-sha-256" {
-			t.Errorf("this rule requires no password: %s", rule)
-		}
-	}
-}
-
 // TestPodListensOnIPv6 checks that no port is limited to IPv4, as it would be with the host 0.0.0.0.
 func TestPodListensOnIPv6(t *testing.T) {
-	set, _ := readManifests(t)
+	set := statefulSet(t)
 	ports := 0
 	for _, v := range set.Spec.Template.Spec.Containers[0].Env {
 		if strings.HasSuffix(v.Name, "_LISTEN") {
@@ -241,7 +225,7 @@ func TestPodListensOnIPv6(t *testing.T) {
 
 // TestPreStop runs the preStop hook in the image's shell, without access to this machine's programs.
 func TestPreStop(t *testing.T) {
-	set, _ := readManifests(t)
+	set := statefulSet(t)
 	command := set.Spec.Template.Spec.Containers[0].Lifecycle.PreStop.Exec.Command
 	if len(command) == 0 || command[0] != "/bin/sh" {
 		t.Fatalf("the preStop hook is %q, want a command of /bin/sh", command)

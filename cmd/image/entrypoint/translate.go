@@ -323,7 +323,7 @@ func (t *translator) translateNames() error {
 }
 
 // translatePassword handles the variables for authentication. Like the postgres image, it requires either a
-// password or an explicit request to accept clients without one.
+// password or another choice of how clients log in.
 func (t *translator) translatePassword() error {
 	password, err := t.variable("POSTGRES_PASSWORD")
 	own := t.given("password") || t.given("password-file")
@@ -341,7 +341,7 @@ func (t *translator) translatePassword() error {
 		return fmt.Errorf("POSTGRES_HOST_AUTH_METHOD=%s is not supported; use scram-sha-256 or trust, or pass --hba-file", method)
 	case password != "":
 		t.set("SEQD_PASSWORD", password)
-	case !own && !t.given("hba-file") && !t.given("allow-unauthenticated"):
+	case !own && !t.given("hba-file") && !t.given("tls-cert") && !t.given("allow-unauthenticated"):
 		return errors.New("the superuser password is not specified; set POSTGRES_PASSWORD to a non-empty value, " +
 			"or set POSTGRES_HOST_AUTH_METHOD=trust to allow all connections without a password")
 	}

@@ -168,6 +168,8 @@ func TestTranslate(t *testing.T) {
 		},
 		{env: p, args: "-c ssl=1 -c ssl_cert_file=/c -c ssl_key_file=/k",
 			want: dropIn + " TLS_CERT=/c TLS_KEY=/k seqd"},
+		{env: "POSTGRES_DB=d SEQD_TLS_CERT=/c",
+			want: "CLUSTER_LISTEN=127.0.0.1:5533 DATABASE=d LISTEN=*:5432 POSTGRES_READY=true seqd"},
 		{env: p, args: "-c ssl_cert_file=/c", want: dropIn + " seqd"},
 		{args: "-p 2 -c config_file=/c", want: "LISTEN=*:2 seqd --set=application_name=a'#b",
 			files: map[string]string{
@@ -187,6 +189,7 @@ func TestTranslateRejects(t *testing.T) {
 	for _, c := range []testCase{
 		{env: "POSTGRES_DB=d POSTGRES_PASSWORD=", want: "password is not specified"},
 		{env: "POSTGRES_PASSWORD_FILE=/p", files: map[string]string{"/p": "\n"}, want: "password is not specified"},
+		{env: "POSTGRES_DB=d", args: "-c ssl_cert_file=/c", want: "password is not specified"},
 		{env: "POSTGRES_PASSWORD_FILE=/p", want: "cannot read /p"},
 		{env: "POSTGRES_PASSWORD_FILE=/p", files: map[string]string{"/p": "\xe4"}, want: "/p: line 1: the text is not"},
 		{args: "postgres -c config_file=/c", files: map[string]string{"/c": "a\x00"}, want: "/c: line 1: the file"},

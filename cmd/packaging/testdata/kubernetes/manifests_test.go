@@ -26,7 +26,6 @@ func TestManifestsAreStrict(t *testing.T) {
 	}
 
 	kinds := map[string]func() any{
-		"v1 ConfigMap":                  func() any { return new(corev1.ConfigMap) },
 		"v1 Service":                    func() any { return new(corev1.Service) },
 		"v1 Pod":                        func() any { return new(corev1.Pod) },
 		"v1 PersistentVolumeClaim":      func() any { return new(corev1.PersistentVolumeClaim) },
