@@ -40,9 +40,11 @@ func TestDebianPackage(t *testing.T) {
 		"archive": archiveLifecycle,
 		"loss":    lossOfAllDisks,
 		"afresh":  startAfresh,
+		"logins":  logins,
 		"upgrade": func(s *site) { upgradeService(s, "0.8.0") },
 
 		"upgrade from 1.1.0":         func(s *site) { upgradeService(s, "1.1.0") },
+		"logins after an upgrade":    loginsAfterUpgrade,
 		"upgrade of a blank cluster": upgradeBlank,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -64,7 +66,7 @@ func growth(s *site) {
 		s.output(db1, "sudo systemctl reload seqd")
 	}
 
-	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
+	s.output(db1, `sudo psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
 	s.follow("docs/backup.md", "Taking a backup")
@@ -120,11 +122,6 @@ func clusterLifecycle(s *site) {
 	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
 	s.hasSettingsOf("docs/clusters.md", "Setting up three nodes with TLS")
 	c.nextvalAt(1, 2, 3)
-
-	out, err := db1.typed("", "seqd cluster status").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "use sudo") {
-		t.Errorf("seqd cluster status without sudo: got %v, want an error that suggests sudo\n%s", err, out)
-	}
 
 	t.Log("Failover") // db1 is the client's first choice, so make it the leader before it fails.
 	if s.awaitCluster(db1) != db1 {
@@ -201,12 +198,12 @@ func startAfresh(s *site) {
 	s.output(db1, "sudo seqd init")
 	s.serviceOwnsItsFiles()
 	s.expect(db1, "sudo seqd health", "healthy: …\n")
-	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`)
+	s.output(db1, `sudo psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`)
 }
 
 // endHold takes the last step of the restore procedure by hand.
 func (s *site) endHold() {
-	const command = `psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.advance('orders', 10) > 10, seqd.resume('orders'), seqd.end_hold()"`
+	const command = `sudo psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.advance('orders', 10) > 10, seqd.resume('orders'), seqd.end_hold()"`
 	if out := s.output(s.nodes[0], command); strings.TrimSpace(out) != "t|t|t" {
 		s.t.Errorf("the cluster was not on hold: %s", out)
 	}
@@ -216,7 +213,7 @@ func (s *site) endHold() {
 func (s *site) hasSettingsOf(page, heading string) {
 	_, shown, _ := strings.Cut(addresses.Replace(manual.Section(s.t, page, heading)), "```yaml\n")
 	shown, _, _ = strings.Cut(shown, "```")
-	if shown == "" || !strings.Contains(s.output(s.nodes[0], "cat "+settings), "\n"+shown) {
+	if shown == "" || !strings.Contains(s.output(s.nodes[0], "sudo cat "+settings), "\n"+shown) {
 		s.t.Errorf("%s lacks these settings:\n%s", settings, shown)
 	}
 }
