@@ -59,81 +59,6 @@ func lookup(end, other netip.AddrPort) (socket, error) {
 // stateEstablished is TCP_ESTABLISHED: neither side has closed the connection.
 const stateEstablished = 1
 
-// Sizes and offsets in the messages of sock_diag(7).
-const (
-	diagRequest  = 56 // struct inet_diag_req_v2
-	diagPorts    = 8
-	diagUID      = 64 // in struct inet_diag_msg
-	diagInode    = 68
-	diagAnswer   = 72
-	anyState     = 1<<32 - 1
-	anyCookie    = 1<<64 - 1
-	netlinkReply = 4096
-)
-
-// lookupDiag looks up one connection by its addresses and ports, using sock_diag(7).
-func lookupDiag(end, other netip.AddrPort) (s socket, err error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		return s, err
-	}
-	defer unix.Close(fd)
-
-	if err := unix.Sendto(fd, diagMessage(end, other), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
-		return s, err
-	}
-
-	b := make([]byte, netlinkReply)
-	n, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT) // the kernel queues its reply before Sendto returns
-	if err != nil {
-		return s, err
-	}
-
-	messages, err := syscall.ParseNetlinkMessage(b[:n])
-	if err != nil {
-		return s, err
-	}
-
-	for _, m := range messages {
-		if m.Header.Type == unix.SOCK_DIAG_BY_FAMILY && len(m.Data) >= diagAnswer {
-			return socket{
-				state: m.Data[1],
-				uid:   binary.NativeEndian.Uint32(m.Data[diagUID:]),
-				inode: binary.NativeEndian.Uint32(m.Data[diagInode:]),
-			}, nil
-		}
-	}
-
-	return s, unix.ENOENT
-}
-
-func diagMessage(end, other netip.AddrPort) []byte {
-	family := byte(unix.AF_INET6)
-	if end.Addr().Is4() {
-		family = unix.AF_INET
-	}
-
-	size := unix.NLMSG_HDRLEN + diagRequest
-	b := make([]byte, 0, size)
-	b = binary.NativeEndian.AppendUint32(b, uint32(size))
-	b = binary.NativeEndian.AppendUint16(b, unix.SOCK_DIAG_BY_FAMILY)
-	b = binary.NativeEndian.AppendUint16(b, unix.NLM_F_REQUEST)
-	b = append(b, make([]byte, 8)...) // sequence number and port ID; zero, because the socket carries only this request
-	b = append(b, family, unix.IPPROTO_TCP, 0, 0)
-	b = binary.NativeEndian.AppendUint32(b, anyState)
-
-	b = binary.BigEndian.AppendUint16(b, end.Port())
-	b = binary.BigEndian.AppendUint16(b, other.Port())
-	for _, a := range []netip.Addr{end.Addr(), other.Addr()} {
-		var field [16]byte
-		copy(field[:], a.AsSlice())
-		b = append(b, field[:]...)
-	}
-
-	b = binary.NativeEndian.AppendUint32(b, 0) // any interface
-	return binary.NativeEndian.AppendUint64(b, anyCookie)
-}
-
 // lookupProc searches for a connection in /proc/net/tcp and /proc/net/tcp6.
 func lookupProc(end, other netip.AddrPort) (s socket, err error) {
 	files := []string{"/proc/net/tcp6"}
@@ -205,8 +130,8 @@ func matchesAddr(field string, end netip.AddrPort) bool {
 // UID is therefore accepted only if outside users cannot connect, which is the case if this process's user
 // namespace owns its network namespace.
 func checkMapped(uid uint32) error {
-	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
-	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {
+	overflow, err := overflowUID.get()
+	if err != nil || uint64(uid) != overflow {
 		return err
 	}
 

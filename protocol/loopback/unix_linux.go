@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -20,8 +19,8 @@ func unixPeerUser(fd int) (User, error) {
 
 	// The kernel reports all users from outside this user namespace as a single "overflow UID", usually that of
 	// "nobody". That UID is ambiguous unless this namespace includes all users, so accept it only in that case.
-	overflow, unreadable := os.ReadFile("/proc/sys/kernel/overflowuid")
-	if unreadable != nil || strings.TrimSpace(string(overflow)) == strconv.FormatUint(uint64(c.Uid), 10) {
+	overflow, unreadable := overflowUID.get()
+	if unreadable != nil || uint64(c.Uid) == overflow {
 		if users, err := os.ReadFile("/proc/self/uid_map"); err != nil || !allUsersMapped(string(users)) {
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, cmp.Or(unreadable, err, errOutsider))
 		}
@@ -44,13 +43,7 @@ func sharesNetwork(fd int) error {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
 
-	own, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(own)
-
-	here, err := unix.GetsockoptUint64(own, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
+	here, err := ownNetwork.get()
 	if err == nil && here != there {
 		err = errOtherNetwork
 	}
