@@ -57,8 +57,8 @@ func Exec(name string, args []string, log *logsink.Sink) (int, error) {
 		_ = os.Chmod(plan.DataDir, 0o700) // The image's directories are open to all users; see prepareDataDir.
 	}
 
-	if plan.DropIn {
-		// If the root file system is read-only, this fails and seqd creates its socket in the data directory.
+	if plan.DropIn || plan.Ephemeral {
+		// If the root file system is read-only, this fails and seqd creates its socket in any data directory.
 		_ = os.Mkdir(SocketDir, 0o755)
 	}
 

@@ -70,8 +70,9 @@ type Plan struct {
 	Notes   []string          // Messages for the container's log.
 	DataDir string            // The data directory, or "" if the command uses none.
 	// Init holds the arguments with which seqd runs first, unless DataDir holds a cluster. It is usually nil.
-	Init   []string
-	DropIn bool // The container replaces a postgres container.
+	Init      []string
+	DropIn    bool // The container replaces a postgres container.
+	Ephemeral bool // The command is a server without a data directory.
 }
 
 // postgresVariables lists the variables of the postgres image. Other names that start with POSTGRES_ do not count,
@@ -166,6 +167,7 @@ func (t *translator) forServer(args []string) ([]string, error) {
 		t.set("SEQD_EXEC_PREFIX", prefix)
 	}
 	if t.ephemeral() {
+		t.Ephemeral = true
 		return args, t.showDataToEphemeral()
 	}
 
