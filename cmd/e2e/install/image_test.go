@@ -107,6 +107,7 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	c.expect(0, " a \n---\n 1\n(1 row)\n", "psql", "ids", "-c", "select 1 as a")
 	c.expect(3, "<stdin>:1: ERROR", "sh", "-c", "echo 'select 1/0;' | psql ids -v ON_ERROR_STOP=1")
 	c.expect(2, "28P01", "psql", "-h", "127.0.0.1", "ids", "-c", "select 1")
+	c.expect(2, "psql -h /var/run/postgresql -p 5432 -U test -d ids", "psql", "-h", "127.0.0.1", "ids", "-c", "select 1")
 
 	output, err := c.command(1234, "psql", "ids", "-c", "select 1").CombinedOutput()
 	if !strings.Contains(string(output), "28P01") {

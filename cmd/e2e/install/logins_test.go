@@ -27,7 +27,8 @@ func logins(s *site) {
 		s.enter(db1, line)
 	}
 
-	s.needsSudo("seqd health", "seqd cluster status", "seqd backup file")
+	s.needsSudo("seqd health", "seqd cluster status", "seqd backup file",
+		"seqd advance --draft 'host=/run/seqd port=5433 dbname=postgres user=postgres'")
 	withoutAddress := append(slices.Clone(onSocket), "seqd at 127.0.0.1")
 	s.expectLogins("", withoutAddress)
 	s.followHints()

@@ -59,6 +59,9 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		login.User = user
 		login.Database = database
 		conn, host, err := login.Connect(ctx, func(c *pgx.ConnConfig) { c.OnNotice = onNotice })
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Hint != "" {
+			err = &sqlscript.Error{PgError: refusal} // pgx's text omits the hint.
+		}
 		if err != nil {
 			return nil, errors.New(p.Show(host).Hide(err.Error()))
 		}

@@ -187,6 +187,9 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 		if pg.Code == "57P03" && pg.Detail != "" { // cannot_connect_now; seqd's detail has the cause and the remedy.
 			text += ": " + strings.TrimSuffix(shown.Hide(pg.Detail), ".")
 		}
+		if strings.HasPrefix(pg.Code, "28") && pg.Hint != "" { // seqd says who needs a password, and how to log in.
+			text += ". " + shown.Hide(strings.TrimSpace(pg.Detail+" "+pg.Hint))
+		}
 		return errors.New(text)
 	}
 
