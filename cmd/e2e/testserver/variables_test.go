@@ -1,14 +1,19 @@
 package testserver
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -101,38 +106,52 @@ func TestVariablesLeadToOneDatabase(t *testing.T) {
 	}
 }
 
-func TestRemainingAddressIsNamedFirst(t *testing.T) {
+func TestAddressesInFileAreRedirected(t *testing.T) {
 	t.Parallel()
 
-	const direct = "DIRECT_URL=postgres://u:secret@127.0.0.1:1/live"
-	p := project{dotenv: direct + "\nDB_HOST=127.0.0.1\nDB_PORT=1\nDB_NAME=live", script: "echo started >&2"}
-
-	before, after, _ := strings.Cut(p.run(t).stderr, "started")
-	isNamed := strings.Contains(before, "export DIRECT_URL") && strings.Contains(before, "export DB_HOST")
-	if !isNamed || strings.Count(before, "\n") != 2 || strings.Contains(before, "secret") ||
-		!strings.Contains(after, unused) {
-		t.Errorf("got %q before the command, and %q after it", before, after)
+	p := project{
+		dotenv: "\uFEFFexport DIRECT_URL=\"postgres://u:secret@127.0.0.1:1/live\" # comment\r\n" +
+			"DB_HOST=127.0.0.1\r\nDB_PORT=1\r\nDB_NAME: live\r\nCACHE_URL=redis://127.0.0.1:1\r\n",
+		script: `q "$DIRECT_URL" 'CREATE SEQUENCE s'; q "postgres://$DB_HOST:$DB_PORT/$DB_NAME" "SELECT nextval('s')"
+			echo ${CACHE_URL-unset}`,
 	}
 
-	// Follow the remedies.
-	p.env = []string{direct, "DB_HOST=127.0.0.1"}
-	p.script = `q "$DIRECT_URL" 'CREATE SEQUENCE s'; q "postgres://$DB_HOST:$DB_PORT/$DB_NAME" "SELECT nextval('s')"`
-	if got, want := p.run(t), (result{stdout: "1\n"}); got != want {
+	if got, want := p.run(t), (result{stdout: "1\nunset\n"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
-func TestLineWithColonWarnsAndKeepsRedirection(t *testing.T) {
+// TestRemainingAddressPreventsTheRun also follows both hints of the error.
+func TestRemainingAddressPreventsTheRun(t *testing.T) {
 	t.Parallel()
 
-	p := project{
-		dotenv: "DB_HOST=127.0.0.2\nDB_NAME: live\nDIRECT_URL: postgres://127.0.0.1:1/live",
-		script: "echo $DB_HOST $DB_NAME",
+	other := seqdserver.ForTest(t, seqdserver.Options{})
+	sqltest.Connect(t, other.DSN()).Exec("CREATE SEQUENCE real")
+	config, err := pgconn.ParseConfig(other.DSN())
+	must.OK(t, err)
+
+	dotenv := fmt.Sprintf("APP_DB_HOST=127.0.0.1\nAPP_DB_PORT=%d\nAPP_DB_NAME=postgres\nAPP_DB_PASSWORD=secret\n", config.Port)
+	script := environmentWins + "; " + pgserver.Program(t, "psql") +
+		` -XAt -h $APP_DB_HOST -p $APP_DB_PORT -d $APP_DB_NAME -c "SELECT to_regclass('real') IS NOT NULL"`
+	with := func(args ...string) result {
+		cmd := command(t, append([]string{"--"}, args...)...)
+		must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, ".env"), []byte(dotenv), 0o600))
+		return run(t, cmd)
 	}
 
-	got := p.run(t)
-	if got.stdout != "127.0.0.1 seqd_run\n" || !strings.Contains(got.stderr, "export DIRECT_URL") {
+	got := with("sh", "-c", script)
+	if got.status != 125 || got.stdout != "" || strings.Contains(got.stderr, "secret") ||
+		!strings.Contains(got.stderr, "seqd run -- env APP_DB_HOST=VALUE COMMAND") {
 		t.Errorf("got %+v", got)
+	}
+
+	if got := with("env", "APP_DB_HOST=127.0.0.1", "sh", "-c", script); got.status != 0 || got.stdout != "t\n" {
+		t.Errorf("on purpose: got %+v", got)
+	}
+
+	got = with("sh", "-c", `APP_DB_HOST=$PGHOST APP_DB_PORT=$PGPORT APP_DB_NAME=$PGDATABASE sh -c "$0"`, script)
+	if want := (result{stdout: "f\n"}); got != want {
+		t.Errorf("redirected: got %+v, want %+v", got, want)
 	}
 }
 

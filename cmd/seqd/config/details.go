@@ -23,7 +23,7 @@ Never run it to replace lost data, or from a start script, because the sequences
 func (*Run) Help() string {
 	return `The command finds the server through DATABASE_URL and libpq's variables, as in "seqd run --init schema.sql -- pytest". The server keeps nothing, and ignores the configuration of "seqd serve".
 
-The exit status is that of the command. It is 125 if the server fails or a .env file cannot be decoded, 126 if the command cannot be run, and 127 if it is not found.`
+The exit status is that of the command. It is 125 if the server fails, a .env file cannot be decoded or an address cannot be redirected, 126 if the command cannot be run, and 127 if it is not found.`
 }
 
 // Help returns the detailed description of the command.

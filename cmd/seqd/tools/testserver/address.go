@@ -39,6 +39,8 @@ var (
 	// submatches are the scheme, the rest up to the query, and the query.
 	wholeURL    = regexp.MustCompile(`(?is)^\s*` + urlScheme + `([^?]*)\??(.*)`)
 	embeddedURL = regexp.MustCompile(`(?i)\b` + urlScheme + `([^?\s"']*)\??([^\s"']*)`)
+	// shortJDBC matches a JDBC URL without a host, which means the default port of this machine.
+	shortJDBC = regexp.MustCompile(`^(jdbc:postgresql:)/?(\w|$)`)
 	// urlPath matches a URL's second submatch. Its own submatch is the database.
 	urlPath = regexp.MustCompile(`^(?:.*@)?[^/]*(?:/(.*))?$`)
 
@@ -124,6 +126,7 @@ func (all parameters) kept() []string {
 // redirect returns a value in which each PostgreSQL address is replaced by a. It also returns the database of each
 // old address, which is "" if that names none.
 func (a address) redirect(value string) (redirected string, old []string) {
+	value = shortJDBC.ReplaceAllString(value, "$1///$2")
 	for _, pattern := range []*regexp.Regexp{wholeURL, embeddedURL} {
 		redirected = pattern.ReplaceAllStringFunc(value, func(text string) string {
 			m := pattern.FindStringSubmatch(text)

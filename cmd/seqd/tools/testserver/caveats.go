@@ -92,11 +92,16 @@ func firstOf(items []string) string {
 	return pgsql.Printable(fmt.Sprintf(" (%s, and %d more)", items[0], len(items)-1))
 }
 
-// merged returns one variable for each of the databases that the environment names, if there are several.
-func (s sources) merged() (names []string) {
+// merged returns one variable for each of the databases that were redirected, if there are several. It omits those that
+// the command sets, and those such as DATABASE_URL that the tests replace by TEST_DATABASE_URL.
+func (s sources) merged(set overrides, command []string) (names []string) {
 	var databases []string
-	for _, v := range s.inherited {
-		found := v.databases
+	for _, v := range s.effective() {
+		if set[v.name] == "" || assigned(command, v.name) != "" || s.value("TEST_"+v.name) != "" {
+			continue
+		}
+
+		_, found := address{}.redirect(s.expand(v.value, nil))
 		if v.namesDatabase() {
 			found = []string{v.value}
 		}
@@ -123,7 +128,7 @@ func mergedDatabases(variables []string) string {
 		return ""
 	}
 	return "the different databases of " + pgsql.Printable(strings.Join(variables, ", ")) +
-		" were one in this run; unset the variables that the tests do not use, or see docs/testing.md#several-databases"
+		" were one in this run; if the tests need them apart, see docs/testing.md#several-databases"
 }
 
 // recreatedDatabase returns the remedy if a client has tried to recreate the default database, and "" otherwise.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,88 +13,112 @@ import (
 )
 
 // dotenvNames lists the files from which the common libraries load an application's variables in a test.
+// A later one takes precedence.
 var dotenvNames = []string{".env", ".env.local", ".env.test", ".env.test.local", ".env.testing"}
 
 // maxDotenv is the size in bytes above which a file is taken for something else.
 const maxDotenv = 1 << 20
 
-// dotenv holds the variables of the .env files in two readings, because the libraries disagree about the syntax.
-type dotenv struct {
-	// strict has the lines NAME=VALUE, which every library reads. Only these decide what is redirected. Any other line
-	// could make an address look complete, and so leave it in effect for a library that ignores that line.
-	strict []variable
-	// lenient also has what npm's dotenv reads: NAME: VALUE, lines that end in a lone CR, names with dots or hyphens, and
-	// assignments of several lines. It only adds warnings.
-	lenient []variable
-}
-
 // assignment matches an assignment in the syntax of npm's dotenv, which includes that of the other libraries.
 var assignment = regexp.MustCompile(`(?m)^([\pZ\p{Cf}\t]*)(?:export[ \t]+)?([\w.-]+)(\s*=|:\n?[ \t])(?:` +
-	`\s*(?:"((?:\\"|[^"])*)"|'((?:\\'|[^'])*)')[ \t]*(?:#.*)?|` + // A quoted value can have several lines.
+	// A quoted value can have several lines.
+	`\s*(?:"((?:\\"|[^"])*)"|'((?:\\'|[^'])*)'|\x60([^\x60]*)\x60)[ \t]*(?:#.*)?|` +
 	`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)').*|` +
 	`(.*?)(#[^@=\n]*?)??(?:[ \t]+#.*)?)$`) // A # that is followed by @ or = may be part of a password.
 
-var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+var (
+	toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+	// unescape decodes a value in double quotes.
+	unescape = strings.NewReplacer(`\"`, `"`, `\n`, "\n", `\\`, `\`)
+)
 
-// readDotenv returns the variables in the files of a directory. If the strict reading finds none, it also searches the
-// parents up to the root of the repository, as some of the libraries do.
-func readDotenv(dir string) (d dotenv, err error) {
+// readDotenv returns each set of variables that an application in a directory may load, the most specific one last.
+// There is at least one set, which can be empty.
+//
+// An application may stop after any name in dotenvNames, so a later file must not hide an address in an earlier one.
+// The libraries also disagree about the syntax, so each list of files has a strict and a lenient reading.
+func readDotenv(dir string) ([][]variable, error) {
+	var strict, lenient []variable
+	var sets [][]variable
+	dirs := searchPath(dir)
+
 	for _, name := range dotenvNames {
-		if err := d.read(filepath.Join(dir, name)); err != nil {
-			return d, err
+		for _, dir := range dirs {
+			path := filepath.Join(dir, name)
+			text, err := readText(path)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", path, err)
+			}
+
+			for line := range strings.SplitSeq(text, "\n") {
+				strict = append(strict, findVariables(strings.TrimSuffix(line, "\r"), path, true)...)
+			}
+			lenient = append(lenient, findVariables(toLineFeeds.Replace(text), path, false)...)
 		}
+
+		sets = append(sets, lastOfEach(lenient), lastOfEach(strict))
 	}
 
-	_, err = os.Stat(filepath.Join(dir, ".git"))
-	isRoot := err == nil || filepath.Dir(dir) == dir
-	if d.strict != nil || isRoot {
-		return d, nil
+	sets = slices.DeleteFunc(sets, func(set []variable) bool { return set == nil })
+	if len(sets) == 0 {
+		return [][]variable{nil}, nil
 	}
 
-	parent, err := readDotenv(filepath.Dir(dir))
-	overridden := map[string]bool{}
-	for _, v := range d.lenient {
-		overridden[v.name] = true
-	}
-
-	inherited := slices.DeleteFunc(parent.lenient, func(v variable) bool { return overridden[v.name] })
-	return dotenv{strict: parent.strict, lenient: append(d.lenient, inherited...)}, err
+	return slices.CompactFunc(sets, func(a, b []variable) bool { return reflect.DeepEqual(a, b) }), nil
 }
 
-// read adds the variables of a file, if it exists.
-func (d *dotenv) read(path string) error {
+// searchPath returns the directories from the root of the repository, or else of the file system, down to dir.
+func searchPath(dir string) []string {
+	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil || filepath.Dir(dir) == dir {
+		return []string{dir}
+	}
+	return append(searchPath(filepath.Dir(dir)), dir)
+}
+
+// readText returns the text of a .env file, or "" if there is none.
+func readText(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxDotenv {
-		return nil
+		return "", nil
 	}
 
 	content, _ := os.ReadFile(path) // If this process cannot read the file, the command cannot either.
 	text, err := textfile.Decode(content)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-
-	for line := range strings.SplitSeq(string(text), "\n") {
-		d.strict = append(d.strict, findVariables(strings.TrimSuffix(line, "\r"), path, true)...)
-	}
-
-	d.lenient = append(d.lenient, findVariables(toLineFeeds.Replace(string(text)), path, false)...)
-	return nil
+	return string(text), err
 }
 
-// findVariables returns the assignments in a text. If strict is set, it omits the forms that only some libraries read,
-// and only a # after a space starts a comment.
+// lastOfEach returns the last assignment to each name.
+func lastOfEach(variables []variable) (last []variable) {
+	index := map[string]int{}
+	for i, v := range variables {
+		index[v.name] = i
+	}
+
+	for i, v := range variables {
+		if index[v.name] == i {
+			last = append(last, v)
+		}
+	}
+
+	return last
+}
+
+// findVariables returns the assignments in a text. The strict reading has only the lines NAME=VALUE, which every library
+// reads, and only a # after a space starts a comment. The lenient one also has NAME: VALUE, lines that end in a lone CR,
+// names with dots or hyphens, and assignments of several lines.
 func findVariables(text, path string, strict bool) (variables []variable) {
 	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
-		indent, name, separator, value, attachedComment := m[1], m[2], m[3], strings.Join(m[4:9], ""), m[9]
+		indent, separator, attachedComment := m[1], m[3], m[10]
+		v := variable{name: m[2], value: unescape.Replace(m[4]) + strings.Join(m[5:10], ""), file: path}
 		if strict {
 			// A byte order mark remains inside a file that was joined from two.
-			if strings.Trim(indent+separator, " \t\ufeff") != "=" || strings.ContainsAny(name, ".-") {
+			if strings.Trim(indent+separator, " \t\ufeff") != "=" || v.hasOddName() || strings.Contains(text, "\r") {
 				continue
 			}
-			value += attachedComment
+			v.value += attachedComment
 		}
 
-		variables = append(variables, variable{name: name, value: strings.TrimSpace(value), file: path})
+		v.value = strings.TrimSpace(v.value)
+		variables = append(variables, v)
 	}
 
 	return variables

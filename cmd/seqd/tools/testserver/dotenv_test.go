@@ -1,6 +1,7 @@
 package testserver
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,20 +19,20 @@ func TestReadDotenv(t *testing.T) {
 	must.OK(t, os.MkdirAll(filepath.Join(root, "other", ".git"), 0o700))
 
 	var got []string
-	for _, v := range mustRead(t, filepath.Join(root, "tests")).strict {
+	for _, v := range strictOf(mustRead(t, filepath.Join(root, "tests"))) {
 		got = append(got, v.name+"="+v.value)
 	}
 
 	if want := []string{"A=1", "C=x # y", "D=z", "E=a#b", "F=", "G=g"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := mustRead(t, filepath.Join(root, "other")).strict; got != nil {
+	if got := strictOf(mustRead(t, filepath.Join(root, "other"))); got != nil {
 		t.Errorf("the search has left the repository, and found %q", got)
 	}
 }
 
 func TestDotenvEncodings(t *testing.T) {
-	if got := filesWith(t, "", "\xff\xfeA\x00=\x00\xfc\x00").strict; len(got) != 1 || got[0].value != "ü" {
+	if got := strictOf(filesWith(t, map[string]string{".env": "\xff\xfeA\x00=\x00\xfc\x00"})); len(got) != 1 || got[0].value != "ü" {
 		t.Errorf("UTF-16: got %q", got)
 	}
 
@@ -44,101 +45,118 @@ func TestDotenvEncodings(t *testing.T) {
 	}
 }
 
-// TestLenientLinesOnlyWarn checks the lines that only some libraries read, and that each warning's remedy ends it.
-func TestLenientLinesOnlyWarn(t *testing.T) {
+// TestSyntax checks the forms in which libraries read a line.
+func TestSyntax(t *testing.T) {
 	const url = "postgres://127.0.0.2/live"
 
-	for _, c := range []struct{ parent, text, warned, redirected string }{
-		{text: "A: " + url, warned: "A"},
-		{text: "export A:\t'" + url + "' # comment\r\n", warned: "A"},
-		{text: "# comment\rA=" + url + "\rB: " + url, warned: "A B"},
-		{text: "MODE=test\rA=" + url + "\r", warned: "A"},
-		{text: "A: postgres://127.0.0.2/${DB_NAME}", warned: "A"},
-		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 5432\nDB_NAME: live", warned: "DB_HOST"},
-		{text: "DB_HOST: 127.0.0.2", warned: "DB_HOST"},
-		{text: "DB_PORT: 5432", warned: "DB_PORT"},
-		{text: "PGSERVICE: live\nPGHOSTADDR: 127.0.0.2", warned: "PGSERVICE PGHOSTADDR"},
-		{text: "reports.url=" + url + "\nmy-url: " + url, warned: "reports.url my-url"},
-		{text: "A:\r\n  " + url + "\nB=\n'" + url + "'\nC=\"\n" + url + "\"\n\u00a0D\n=" + url, warned: "A B C D"},
-		{text: "QUOTE='tis\nA: " + url + "\nB='b'", warned: "A"},
-		{text: "A=" + url + "\nA: unused", warned: "A"},
-		{text: "A: host=127.0.0.2 password=a#b dbname=live", warned: "A"},
-		{parent: "A: " + url, text: "MODE: test", warned: "A"},
-
-		{text: "DB_HOST=127.0.0.2\nDB_NAME: live", redirected: "DB_HOST DB_NAME"},
+	for _, c := range []struct{ text, redirected, refused string }{
+		{text: "\uFEFFA=" + url + "\r\nexport B = \"" + url + "\" # comment\r\nC='" + url + "'\r\nMODE=test\r\n",
+			redirected: "A B C"},
+		{text: "A=`" + url + "`", redirected: "A"},
+		{text: "A: " + url, redirected: "A"},
+		{text: "export A:\t'" + url + "' # comment\r\n", redirected: "A"},
+		{text: "# comment\rA=" + url + "\rB: " + url, redirected: "A B"},
+		{text: "MODE=test\rA=" + url + "\r", redirected: "A"},
+		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 5432\nDB_NAME: live", redirected: "DB_HOST DB_NAME DB_PORT"},
 		{text: "DB_HOST=127.0.0.2\nDB_PORT: 3306", redirected: "DB_HOST DB_PORT"},
 		{text: "DB_HOST=127.0.0.2\rDB_NAME=live\r", redirected: "DB_HOST DB_NAME"},
-		{parent: "DB_HOST=127.0.0.2", text: "A: " + url, warned: "A", redirected: "DB_HOST"},
+		{text: "PGSERVICE: live\nPGHOSTADDR: 127.0.0.2", redirected: "PGHOSTADDR PGSERVICE"},
+		{text: "A:\r\n  " + url + "\nB=\n'" + url + "'\nC=\"\n" + url + "\"\n\u00a0D\n=" + url, redirected: "A B C D"},
+		{text: "QUOTE='tis\nA: " + url + "\nB='b'", redirected: "A"},
+		{text: "A=" + url + "\nA: unused", redirected: "A"},
+		{text: "A: host=127.0.0.2 password=a#b dbname=live", redirected: "A"},
+		{text: "reports.url=" + url + "\nmy-url: " + url, redirected: "my-url reports.url", refused: "reports.url my-url"},
 
-		{text: "DATABASE_URL: " + url + "\nPGHOST: 127.0.0.2\nPGHOSTADDR: 127.0.0.1\nPGSERVICE: "},
 		{text: "# A: " + url + "\r# B=" + url},
-		{text: "PGHOSTADDR: ${PGHOST}"},
-		{text: "Database:\nDATABASE_URL=" + url + "\nEMPTY=\nDATABASE_URL='" + url + "'"},
-		{text: "MODE=test\rDATABASE_URL=" + url},
 		{text: url + "\nA:" + url},
-		{parent: "A: " + url, text: "A: postgres://${PGHOST}:${PGPORT}/x"},
+		{text: "A=" + url + "\nA=sqlite://"},
 		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 3306#mysql"},
-		{text: "A=postgres://user:a#b@${PGHOST}:${PGPORT}/x"},
 		{text: "NOTE: \"say \\\"hello\\\"\nDB_HOST: 127.0.0.2\n\""},
-		{text: "DB_HOST: 127.0.0.2\nDB_PORT: 3306\nPOSTGRES_PORT: 5432\nREDIS_URL: redis://127.0.0.2"},
 	} {
-		files := filesWith(t, c.parent, c.text)
-		set, warned := redirect(files, nil)
-		if got := strings.Join(warned, " "); got != c.warned {
-			t.Errorf("%q: got warnings about %q, want %q", c.text, got, c.warned)
-		}
-
-		for name := range strings.FieldsSeq(c.redirected) {
-			if set[name] == "" {
-				t.Errorf("%q: %s is not redirected", c.text, name)
-			}
-		}
-
-		for _, name := range warned {
-			v := files.lenient[slices.IndexFunc(files.lenient, func(v variable) bool { return v.name == name })]
-			set, left := redirect(files, []string{name + "=" + v.value})
-			if v.isLibpq() {
-				set, left = redirect(filesWith(t, "", name+"="+v.value), nil)
-			}
-
-			if set[name] == "" || slices.Contains(left, name) {
-				t.Errorf("%q: the remedy for %s has no effect", c.text, name)
-			}
+		if set, refused := redirect(filesWith(t, map[string]string{".env": c.text})); set != c.redirected ||
+			refused != c.refused {
+			t.Errorf("%+q: redirected %q, and refused %q", c, set, refused)
 		}
 	}
 }
 
-// TestExportedServiceHidesNoWarning covers the variables that seqd run removes, so that the file's values take effect.
-func TestExportedServiceHidesNoWarning(t *testing.T) {
-	files := filesWith(t, "", "PGSERVICE: live\nPGHOSTADDR: 127.0.0.2")
-	if _, warned := redirect(files, []string{"PGSERVICE=test", "PGHOSTADDR=127.0.0.3"}); len(warned) != 2 {
-		t.Errorf("got warnings about %q, want both variables", warned)
+func TestSeveralFiles(t *testing.T) {
+	const url = "A=postgres://127.0.0.2/live"
+	const mysql, own = "DB_CONNECTION=mysql\nDB_HOST=127.0.0.2", "DB_HOST=127.0.0.2\nDB_PORT=5432"
+	const unusual = "APP_DB_HOST=127.0.0.2\nAPP_DB_NAME=live"
+
+	type files = map[string]string
+	for _, c := range []struct {
+		files               files
+		redirected, refused string
+	}{
+		{files{".env": url, ".env.test": "A="}, "A", ""},
+		{files{".env": url, ".env.local": "A=sqlite://"}, "A", ""},
+		{files{".env": "A=sqlite://", ".env.test.local": url}, "A", ""},
+		{files{".env": "MODE=test", "../.env": url}, "A", ""},
+		{files{".env.test": "A=sqlite://", "../.env": url}, "A", ""},
+		{files{".env": own, ".env.testing": "DB_CONNECTION=sqlite"}, "DB_HOST DB_PORT", ""},
+		{files{".env": "DB_PORT=3306", ".env.testing": "DB_CONNECTION=pgsql"}, "DB_PORT", ""},
+		{files{".env": unusual, ".env.test": "APP_DB_HOST="}, "", "APP_DB_HOST"},
+
+		{files{".env": "A=mysql://127.0.0.2/live", "../.env": url}, "", ""},
+		{files{".env": mysql, "../.env": own}, "", ""},
+		{files{".env": mysql, ".env.test": "DB_NAME=test"}, "", ""},
+		{files{".env.example": unusual, ".env.production": url, "../../.env": url}, "", ""},
+	} {
+		if set, refused := redirect(filesWith(t, c.files)); set != c.redirected || refused != c.refused {
+			t.Errorf("%+q: redirected %q, and refused %q", c, set, refused)
+		}
 	}
 }
 
-// filesWith reads the .env of a subdirectory, in a repository whose root has the .env parent.
-func filesWith(t *testing.T, parent, text string) dotenv {
-	root := t.TempDir()
-	must.OK(t, os.Mkdir(root+"/.git", 0o700))
-	must.OK(t, os.Mkdir(root+"/tests", 0o700))
-	must.OK(t, os.WriteFile(root+"/.env", []byte(parent), 0o600))
-	must.OK(t, os.WriteFile(root+"/tests/.env", []byte(text), 0o600))
+func TestValuesFromFiles(t *testing.T) {
+	set := newReadings(nil, filesWith(t, map[string]string{
+		".env":      `A=postgres://127.0.0.2/live?schema=a` + "\n" + `JSON="{\"db\": \"postgres://127.0.0.2/live\"}"`,
+		".env.test": "A=postgresql+asyncpg://127.0.0.2/test?schema=b",
+	})).overrides(temporary)
 
-	return mustRead(t, root+"/tests")
+	const place = "://me@127.0.0.1:7/app"
+	if set["A"] != "postgresql+asyncpg"+place+"?schema=b" || set["JSON"] != `{"db": "postgres`+place+`"}` {
+		t.Errorf("got %q", set)
+	}
 }
 
-func mustRead(t *testing.T, dir string) dotenv {
+// filesWith writes files relative to a subdirectory of a repository, and reads them from there.
+func filesWith(t *testing.T, files map[string]string) [][]variable {
+	dir := filepath.Join(t.TempDir(), "repository", "tests")
+	must.OK(t, os.MkdirAll(dir, 0o700))
+	must.OK(t, os.Mkdir(filepath.Join(dir, "../.git"), 0o700))
+	for name, text := range files {
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+
+	return mustRead(t, dir)
+}
+
+func mustRead(t *testing.T, dir string) [][]variable {
 	files, err := readDotenv(dir)
 	must.OK(t, err)
 	return files
 }
 
-// redirect returns the variables that seqd run sets, and those about which it warns.
-func redirect(files dotenv, environment []string) (set overrides, warned []string) {
-	set = newSources(environment, files.strict).overrides(temporary)
-	for _, warning := range files.remaining(environment, set, nil) {
-		warned = append(warned, strings.Fields(warning)[0])
-	}
+func strictOf(files [][]variable) []variable { return files[len(files)-1] }
 
-	return set, warned
+// redirect returns the names of the variables in the files that seqd run sets, and of those that prevent the run.
+func redirect(files [][]variable) (redirected, refused string) {
+	all := newReadings(nil, files)
+	set := all.overrides(temporary)
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(name string) bool {
+		return !has(slices.Concat(files...), name)
+	})
+
+	return strings.Join(names, " "), firstWords(all.remaining(set, nil))
+}
+
+func firstWords(messages []string) string {
+	var words []string
+	for _, message := range messages {
+		words = append(words, strings.Fields(message)[0])
+	}
+	return strings.Join(words, " ")
 }

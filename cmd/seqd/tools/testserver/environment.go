@@ -2,6 +2,7 @@ package testserver
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -22,15 +23,23 @@ type target struct {
 // because it would replace a missing one by a default or by the value in a .env file.
 type overrides map[string]string
 
+// overrides applies the rules to each reading. If they disagree about a value, the most specific one decides.
+func (all readings) overrides(to target) overrides {
+	set := overrides{}
+	for _, s := range all {
+		maps.Copy(set, s.overrides(to))
+	}
+	return set
+}
+
 // overrides applies the rules. Each step leaves alone what an earlier one has set.
 func (s sources) overrides(to target) overrides {
 	set := overrides{}
-	templates := s.redirectInherited(set, to)
-	templates = append(templates, s.redirectIncomplete(set, to)...)
+	templates := s.redirectAddresses(set, to)
 	s.setStandard(set, to)
 	s.redirectParts(set, to)
 
-	// Rule 4. A reference can expand to a host or an sslmode, so the result is redirected again.
+	// Rule 3. A reference can expand to a host or an sslmode, so the result is redirected again.
 	for _, name := range templates {
 		set[name], _ = to.redirect(s.expand(set[name], set))
 	}
@@ -45,21 +54,30 @@ func (set overrides) add(name, value string) {
 	}
 }
 
-// redirectInherited redirects the URLs and connection strings in the environment (rule 1). It returns the variables
-// whose URLs have references, as they do after a .env file was exported without a shell.
-func (s sources) redirectInherited(set overrides, to target) (names []string) {
-	for _, v := range s.inherited {
-		if !v.isAddress() || v.isLibpq() {
+// redirectAddresses redirects the URLs and connection strings (rule 1). It returns the variables whose references must be
+// expanded. An inherited URL has some after a .env file was exported without a shell.
+func (s sources) redirectAddresses(set overrides, to target) (names []string) {
+	for _, v := range s.effective() {
+		if !v.isAddress() || v.isLibpq() || s.followsServer(v) {
 			continue
 		}
 
 		set[v.name], _ = to.redirect(simplifyReferences(v.value))
-		if wholeURL.MatchString(set[v.name]) && strings.Contains(set[v.name], "${") {
+		if v.file != "" || (wholeURL.MatchString(set[v.name]) && strings.Contains(set[v.name], "${")) {
 			names = append(names, v.name)
 		}
 	}
 
 	return names
+}
+
+// libpqURL matches a URL that takes its server from libpq's variables.
+var libpqURL = regexp.MustCompile(
+	`^` + urlScheme + `([^/@]*@)?(\$PGHOST|\$\{PGHOST\}|localhost|127\.0\.0\.1):(\$PGPORT|\$\{PGPORT\})/\w+$`)
+
+// followsServer reports whether a URL in a file already names a database of the temporary server.
+func (s sources) followsServer(v variable) bool {
+	return v.file != "" && libpqURL.MatchString(v.value) && !has(s.dotenv, "PGHOST") && !has(s.dotenv, "PGPORT")
 }
 
 // setStandard sets DATABASE_URL and libpq's variables (rule 1).
@@ -87,20 +105,7 @@ const serviceName = "seqd"
 // libpq's other variables, and only another service keeps the application from loading the one in its .env file.
 func (s sources) needsServiceFile() bool { return has(s.dotenv, "PGSERVICE") }
 
-// redirectIncomplete overrides the incomplete addresses in the files (rule 2), and returns their variables. A complete
-// address stays, because the tests reach the same database through it as without seqd run. See remaining.go.
-func (s sources) redirectIncomplete(set overrides, to target) (names []string) {
-	for _, v := range s.dotenv {
-		if v.isIncomplete() && !s.inherits(v.name) {
-			set[v.name], _ = to.redirect(simplifyReferences(v.value))
-			names = append(names, v.name)
-		}
-	}
-
-	return names
-}
-
-// redirectParts sets all parts of each address that is spread over several variables (rule 3).
+// redirectParts sets all parts of each address that is spread over several variables (rule 2).
 func (s sources) redirectParts(set overrides, to target) {
 	for _, prefix := range s.prefixes() {
 		for _, word := range serverWords {
@@ -122,14 +127,18 @@ func (s sources) redirectParts(set overrides, to target) {
 	}
 }
 
-// prefixes returns the prefixes of the variables to which rule 3 applies. The application may mix prefixes, so they are
-// either all redirected, or none of them.
+// prefixes returns the prefixes of the variables to which rule 2 applies. The application may mix prefixes, so all are
+// redirected, except those of another product. If a part is inherited, a file alone does not prove that.
 func (s sources) prefixes() (prefixes []string) {
-	if !slices.ContainsFunc(s.inherited, variable.isOwnPart) && slices.ContainsFunc(s.dotenv, variable.namesDatabase) {
-		return nil // The address in the files is complete (rule 2).
+	isOther := func(prefix string) bool {
+		isInherited := slices.ContainsFunc(s.inherited, hasPrefix(prefix))
+		return s.hasOtherProduct(prefix) && (!isInherited || sources{inherited: s.inherited}.hasOtherProduct(prefix))
 	}
 
-	parts := slices.DeleteFunc(s.all(), func(v variable) bool { return !v.isOwnPart() })
+	parts := slices.DeleteFunc(s.all(), func(v variable) bool {
+		prefix, _ := v.part()
+		return !v.isOwnPart() || isOther(prefix)
+	})
 	for _, v := range parts {
 		prefix, _ := v.part()
 		prefixes = append(prefixes, prefix, strings.ReplaceAll(prefix, "TEST_", ""))
@@ -140,14 +149,10 @@ func (s sources) prefixes() (prefixes []string) {
 		prefixes = append(prefixes, commonPrefixes...)
 	}
 
-	return slices.DeleteFunc(prefixes, func(prefix string) bool {
-		inherited := slices.ContainsFunc(s.inherited, hasPrefix(prefix))
-		isOther := func(v variable) bool { return v.name == prefix+"PORT" && otherPort.MatchString(v.value) }
-		return !inherited && slices.ContainsFunc(s.dotenv, isOther)
-	})
+	return slices.DeleteFunc(prefixes, isOther)
 }
 
-// hasPartialAddress reports whether the default database must be renamed (rule 5). An application that puts its address
+// hasPartialAddress reports whether the default database must be renamed (rule 4). An application that puts its address
 // together may take the name from a variable, but the server from its code, from a variable that seqd does not know, or
 // from a .env file that it lets override the environment.
 func (s sources) hasPartialAddress() bool {

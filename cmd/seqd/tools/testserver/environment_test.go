@@ -142,7 +142,8 @@ func parts(environment []string, names string) string {
 
 // sourcesOf returns the sources for an environment and a .env file, each given as assignments with spaces between them.
 func sourcesOf(environment, dotenv string) sources {
-	return newSources(strings.Fields(environment), newSources(strings.Fields(dotenv), nil).inherited)
+	variables := findVariables(strings.ReplaceAll(dotenv, " ", "\n"), ".env", false)
+	return newSources(strings.Fields(environment), lastOfEach(variables))
 }
 
 func TestAddressIsRedirectedAsAWhole(t *testing.T) {
@@ -161,17 +162,55 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
 		{"PGSERVICE=test", "PGSERVICE=live PGHOSTADDR=127.0.0.2", "PGSERVICE PGSERVICEFILE PGHOSTADDR",
 			"seqd file 127.0.0.1"},
+		{"", "DB_HOST=127.0.0.2 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"", "DB_HOST=mysql DB_PORT=5432", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"DB_HOST=127.0.0.2", "DB_CONNECTION=sqlite", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"", "URL=postgres://127.0.0.2/other?schema=a", "URL", "postgres://me@127.0.0.1:7/app?schema=a"},
+		{"", "DATABASE_URL=postgresql+asyncpg://127.0.0.2/other", "DATABASE_URL",
+			"postgresql+asyncpg://me@127.0.0.1:7/app"},
+		{"", "S=postgres URL=${S}://127.0.0.2/other", "S URL", "- postgres://me@127.0.0.1:7/app"},
+		{"", "A=postgres://127.0.0.2 URL=${A}/other", "URL", "postgres://me@127.0.0.1:7/app"},
+		{"", "URL=${DATABASE_URL:-postgres://127.0.0.2/live}", "URL", "postgres://me@127.0.0.1:7/app"},
+		{"", "PGPORT=5432 URL=postgres://localhost:$PGPORT/live", "URL", "postgres://me@127.0.0.1:7/app"},
+		{"", "URL=jdbc:postgresql:live", "URL", "jdbc:postgresql://127.0.0.1:7/app?user=me"},
 
-		{"", "DB_HOST=127.0.0.2 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
+		{"URL=sqlite://", "URL=postgres://127.0.0.2/other", "URL", "sqlite://"},
+		{"", "URL=postgres://$PGHOST:${PGPORT}/shadow", "URL", "-"},
+		{"DB_PORT=3306", "", "DB_HOST DB_PORT DB_NAME DB_USER", "- 3306 - -"},
 		{"POSTGRES_USER=u", "DB_HOST=127.0.0.2 DB_PORT=3306 DB_NAME=other",
 			"DB_HOST DB_PORT DB_NAME DB_USER", untouched},
-		{"", "URL=postgres://127.0.0.2/other", "URL", "-"},
 		{"PGHOST=127.0.0.2 MONGO_DB_NAME=x", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 		{"POSTGRES_HOST=127.0.0.2 POSTGRES_DB=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 	} {
 		environment := environmentFor(sourcesOf(c.environment, c.dotenv), temporary)
 		if got := parts(environment, c.names); got != c.want {
 			t.Errorf("with %q and the file %q, %s are %q, want %q", c.environment, c.dotenv, c.names, got, c.want)
+		}
+	}
+}
+
+func TestOtherVariablesInFilesAreLeftAlone(t *testing.T) {
+	always := environmentFor(sources{}, temporary)
+	for _, dotenv := range []string{
+		"A=mysql://127.0.0.2/live B=redis://127.0.0.2 C=sqlite:///db D=jdbc:mysql://127.0.0.2/live E=${A}",
+		"SECRET=x HOST=127.0.0.2 PORT=8000 DB_PASSWORD=x REDIS_HOST=127.0.0.2 REDIS_PORT=6379 REDIS_DB=1",
+		"A=Host=127.0.0.2;Port=3306;Database=live MYSQL_DSN=Host=127.0.0.2;Database=live",
+		"DB_CONNECTION=mysql DB_HOST=127.0.0.2 DB_DATABASE=live TEST_DB_NAME=test",
+		"DB_ENGINE=django.db.backends.sqlite3 DB_NAME=live",
+		"DB_HOST=127.0.0.2 DB_PORT=${P} DB_NAME=live P=3306",
+		"DB_HOST=127.0.0.2:3306 DB_NAME=live",
+		"DB_HOST=mysql DB_NAME=live",
+		"DB_URI=mongodb://127.0.0.2 DB_NAME=live",
+		"DB_NAME=app.sqlite3",
+		"DB_DATABASE=:memory:",
+		"CACHE_DB_HOST=127.0.0.2 CACHE_DB_PORT=6379 CACHE_DB_NAME=0",
+	} {
+		s := sourcesOf("", dotenv)
+		if got := environmentFor(s, temporary); !slices.Equal(got, always) {
+			t.Errorf("%s: got %q", dotenv, got)
+		}
+		if got := (readings{s}).remaining(s.overrides(temporary), nil); got != nil {
+			t.Errorf("%s: got %q", dotenv, got)
 		}
 	}
 }
@@ -192,7 +231,7 @@ func TestOwnDatabaseAddsNoNameOrUser(t *testing.T) {
 	}
 }
 
-func TestIncompleteAddressInFile(t *testing.T) {
+func TestReferencesInFile(t *testing.T) {
 	const (
 		old    = "postgresql+asyncpg://${U}:${P}@${H}/${N}"
 		url    = "postgresql+asyncpg://me@127.0.0.1:7/app"
@@ -234,84 +273,62 @@ func TestIncompleteAddressInFile(t *testing.T) {
 func TestRemaining(t *testing.T) {
 	const url = "=postgres://u:secret@127.0.0.2:5432/live "
 	const complete = "DB_HOST=127.0.0.2 DB_PORT=5432 DB_NAME=live DB_PASSWORD=secret "
+	const unusual = "APP_DB_HOST=127.0.0.2 APP_DB_PORT=5432 APP_DB_NAME=live APP_DB_PASSWORD=secret "
 
 	for _, c := range []struct{ environment, dotenv, command, want string }{
-		{"", "DATABASE_URL" + url + "DIRECT_URL" + url, "", "DIRECT_URL"},
-		{"", "A" + url + "A" + url + "B" + url, "pytest --A=1 AB=1", "A B"},
-		{"DB_USER=u", "A=postgres://$DB_HOST:5432/live", "", "A"},
-		{"", "A" + url, "echo A=$A", "A"},
-		{"", "A" + url, "env A" + url, "A"},
-		{"", "A=Host=127.0.0.2;Database=live", "env A=Host=127.0.0.2;Database=live pytest", "A"},
-		{"", complete, "", "DB_HOST"},
-		{"", complete, "env DB_PORT=1", "DB_HOST"},
-		{"", complete, "env DB_HOST=127.0.0.1", "DB_HOST"},
-		{"", "DB_PORT=5432 DB_NAME=live", "", "DB_PORT"},
-		{"", "DB_HOST=127.0.0.2 POSTGRES_DB=live", "", "DB_HOST"},
-		{"", "APP_DB_HOST=127.0.0.2 APP_DB_NAME=live", "", "APP_DB_HOST"},
+		{"", "a.b" + url + "c-d" + url, "pytest --a.b=1 aa.b=1", "a.b c-d"},
+		{"", unusual, "", "APP_DB_HOST"},
+		{unusual, unusual, "", "APP_DB_HOST"},
+		{"", unusual, "echo APP_DB_HOST=$APP_DB_HOST", "APP_DB_HOST"},
+		{"", unusual, "env APP_DB_PORT=1", "APP_DB_HOST"},
+		{"", unusual, "sh -c APP_DB_HOST=$PGHOST pytest", "APP_DB_HOST"},
+		{"", "APP_DB_PORT=5433 APP_DB_NAME=live", "", "APP_DB_PORT"},
+		{"", "DB_ADDR=127.0.0.1:5432", "", "DB_ADDR"},
+		{"", "RDS_HOSTNAME=127.0.0.2 RDS_PORT=5432", "", "RDS_HOSTNAME"},
+		{"", "DB_HOST_TEST=127.0.0.2 DB_PORT_TEST=5432", "", "DB_HOST_TEST"},
+		{"", "db_host=127.0.0.2 db_port=5432", "", "db_host"},
 
-		{"A" + url, "A" + url, "", ""},
-		{"", "A" + url, "env A=x pytest", ""},
-		{"", "A" + url + "A=sqlite://", "", ""},
-		{"", "DATABASE_URL" + url + "A=${DATABASE_URL}", "", ""},
-		{"", "A=${DATABASE_URL:-postgres://127.0.0.2/live}", "", ""},
-		{"", "A" + url, "echo A=$A; A=$DATABASE_URL pytest", ""},
-		{"", "DB_HOST=${H:-localhost} DB_NAME=live", "DB_PORT=$PGPORT pytest", ""},
-		{"", "A=postgres://$PGHOST:$PGPORT/shadow", "", ""},
+		{"", "DATABASE_URL" + url + "DIRECT_URL" + url + complete, "", ""},
+		{"", "a.b" + url, "env a.b" + url + "pytest", ""},
+		{"", unusual, "env APP_DB_HOST=127.0.0.2 pytest", ""},
+		{"", unusual, "sh -c APP_DB_HOST=$PGHOST APP_DB_PORT=$PGPORT", ""},
+		{"", unusual + "APP_DB_HOST=${H:-localhost}", "APP_DB_PORT=$PGPORT pytest", ""},
+		{"", unusual + "APP_DB_PORT=${PGPORT}", "", ""},
+		{"", unusual + "APP_DB_PORT=3306", "", ""},
+		{"", unusual + "APP_DB_CONNECTION=sqlite", "", ""},
+		{"", "DB_ADDR=localhost DB_PORT=5432 DB_NAME=live", "", ""},
 		{"", "PGHOST=127.0.0.2 PGPORT=5432 PGDATABASE=live", "", ""},
-		{"DB_HOST=127.0.0.2", complete, "", ""},
-		{"", "APP_DB_HOST=127.0.0.2 APP_DB_NAME=live", "sh -c APP_DB_HOST=$PGHOST APP_DB_PORT=$PGPORT", ""},
-		{"", complete + "DB_PORT=3306", "", ""},
-		{"", complete + "DB_PORT=${PGPORT}", "", ""},
-		{"", complete + "DB_CONNECTION=sqlite", "", ""},
 		{"", "POSTGRES_PORT=5432 POSTGRES_DB=live FORWARD_DB_PORT=5432 VECTOR_DB_HOST=127.0.0.2", "", ""},
 		{"", "MONGO_DB_HOST=127.0.0.2 MONGO_DB_NAME=live", "", ""},
 	} {
-		s := sourcesOf(c.environment, c.dotenv)
-		files := dotenv{strict: s.dotenv}
-		warnings := files.remaining(strings.Fields(c.environment), s.overrides(temporary), strings.Fields(c.command))
-
-		var names []string
-		for _, warning := range warnings {
-			names = append(names, strings.Fields(warning)[0])
-			if strings.Contains(warning, "secret") {
-				t.Errorf("the warning shows the password: %s", warning)
-			}
+		all := readings{sourcesOf(c.environment, c.dotenv)}
+		problems := all.remaining(all.overrides(temporary), strings.Fields(c.command))
+		if firstWords(problems) != c.want || strings.Contains(strings.Join(problems, ""), "secret") {
+			t.Errorf("%+v: got %q", c, problems)
 		}
-
-		if got := strings.Join(names, " "); got != c.want {
-			t.Errorf("%+v: got %q", c, got)
-		}
-	}
-}
-
-func TestAnotherFileHidesNoAddress(t *testing.T) {
-	s := newSources(nil, []variable{
-		{name: "A", value: "postgres://127.0.0.2/live", file: ".env"},
-		{name: "A", value: "", file: ".env.test"},
-	})
-
-	got := dotenv{strict: s.dotenv}.remaining(nil, s.overrides(temporary), nil)
-	if len(got) != 1 || !strings.HasPrefix(got[0], "A in .env ") {
-		t.Errorf("got %q", got)
 	}
 }
 
 func TestMovedHost(t *testing.T) {
 	for _, c := range []struct {
-		environment          string
-		hasOwnDatabase, want bool
+		environment, dotenv, command string
+		hasOwnDatabase, want         bool
 	}{
-		{"DB_HOST=127.0.0.2 PGPORT=5432", true, true},
-		{"DB_HOST=127.0.0.2", false, false},
-		{"DB_HOST=127.0.0.2 DB_PORT=5432", true, false},
-		{"DB_HOST=127.0.0.2 DB_NAME=live", true, false},
-		{"DB_HOST=localhost PGHOST=127.0.0.2", true, false},
+		{"DB_HOST=127.0.0.2 PGPORT=5432", "", "", true, true},
+		{"", "DB_HOST=localhost DB_NAME=live", "", true, true},
+
+		{"DB_HOST=127.0.0.2", "", "", false, false},
+		{"DB_HOST=127.0.0.2 DB_PORT=5432", "", "", true, false},
+		{"DB_HOST=127.0.0.2 DB_NAME=live", "", "", true, false},
+		{"DB_HOST=127.0.0.2", "", "env DB_HOST=127.0.0.2", true, false},
+		{"DB_HOST=localhost PGHOST=127.0.0.2", "DB_NAME=live", "", true, false},
+		{"DB_PORT=5432", "DB_HOST=localhost DB_NAME=live", "", true, false},
 	} {
-		s := sourcesOf(c.environment, "")
+		all := readings{sourcesOf(c.environment, c.dotenv)}
 		to := temporary
 		to.hasOwnDatabase = c.hasOwnDatabase
 
-		if got := s.movedHost(s.overrides(to)); (got != "") != c.want {
+		if got := all.remaining(all.overrides(to), strings.Fields(c.command)); (got != nil) != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}
@@ -342,16 +359,22 @@ func TestHasPartialAddress(t *testing.T) {
 }
 
 func TestMerged(t *testing.T) {
-	for environment, want := range map[string]string{
+	for variables, want := range map[string]string{
 		"A=postgres:///app B=postgres:///shadow":                    "A B",
 		"A=postgres:///app DB_NAME=other":                           "A DB_NAME",
 		"A=postgres://127.0.0.1:1/app B=postgres://127.0.0.1:2/app": "",
 		"A=postgres:///a%20b B=postgres:///?dbname=a%20b":           "",
 		"A=postgres:///app DB_NAME=app PGDATABASE=mine":             "",
 		"A=postgres:///app B=postgres://127.0.0.1 DB_NAME=":         "",
+		"A=postgres:///${DB_NAME} DB_NAME=app":                      "",
+		"A=postgres:///app TEST_A=postgres:///test":                 "",
+		"A=postgres:///app CHOSEN=postgres:///shadow":               "",
+		"A=postgres:///app DB_NAME=other DB_PORT=3306":              "",
 	} {
-		if got := strings.Join(sourcesOf(environment, "").merged(), " "); got != want {
-			t.Errorf("%s: got %q, want %q", environment, got, want)
+		for _, s := range []sources{sourcesOf(variables, ""), sourcesOf("", variables)} {
+			if got := strings.Join(s.merged(s.overrides(temporary), []string{"env", "CHOSEN=x"}), " "); got != want {
+				t.Errorf("%s: got %q, want %q", variables, got, want)
+			}
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package testserver
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -9,12 +11,15 @@ import (
 
 var (
 	// otherService matches the names of variables for other products, and otherPort the ports of other databases.
-	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS`)
-	otherPort    = regexp.MustCompile(`^(3306|1433|1521|27017)$`)
+	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS|SQLITE|ORACLE|CLICKHOUSE`)
+	otherPort    = regexp.MustCompile(`(^|:)(330[67]|1433|1521|27017|6379)$`)
 	// otherName matches the products whose connection strings resemble those of Npgsql.
-	otherName = regexp.MustCompile(`(?i)mysql|mariadb|mssql|sqlserver`)
+	otherName = regexp.MustCompile(`(?i)mysql|mariadb|mssql|sqlserver|redis(\b|_)`)
 	// otherDriver matches the value of a variable such as DB_CONNECTION or DB_ENGINE.
-	otherDriver = regexp.MustCompile(`(?i)mysql|maria|mssql|sqlsrv|sqlserver|sqlite|oracle|mongo`)
+	otherDriver = regexp.MustCompile(`(?i)mysql|maria|mssql|sqlsrv|sqlserver|sqlite|oracle|mongo|redis`)
+	// otherHost matches a host or a URL that starts with the name of another product, and sqliteFile a database's name.
+	otherHost  = regexp.MustCompile(`(?i)^(jdbc:)?(mysql|mariadb|mssql|sqlserver|sqlite|mongo(db)?|rediss?)\d*([:.+]|$)`)
+	sqliteFile = regexp.MustCompile(`^:memory:$|\.(sqlite3?|db)$`)
 	// otherKeyword matches what only a connection string for SQL Server or MySQL contains.
 	otherKeyword = regexp.MustCompile(
 		`(?i)(^|;)\s*(initial catalog|trusted_connection|encrypt|multipleactiveresultsets|` +
@@ -25,12 +30,16 @@ var (
 	ownProduct = regexp.MustCompile(`(?i)postgres|pgsql|(\b|_)pg|\b5432\b`)
 )
 
-// isOtherProduct reports whether a variable holds another product's "Server=…;Database=…", although its keywords do not
-// prove that. The argument expanded is its value without references.
+// isOtherProduct reports whether a variable holds another product's connection string, such as "Server=…;Database=…",
+// although its keywords do not prove that. The argument expanded is its value without references.
 func isOtherProduct(v variable, expanded string) bool {
 	all := parameters(semicolonPair.FindAllString(expanded, -1))
+	if !strings.Contains(expanded, ";") {
+		all = spacedPair.FindAllString(expanded, -1)
+	}
+
 	switch {
-	case all.count("server") == 0:
+	case embeddedURL.MatchString(expanded) || all.count("dbname") > 0:
 		return false
 	case otherPort.MatchString(all.last("port")):
 		return true
@@ -45,16 +54,35 @@ func isOtherProduct(v variable, expanded string) bool {
 
 	// Npgsql has Username and User ID, but no keyword User.
 	port := all.last("port")
-	return all.count("user") > 0 && (port == "" || strings.HasPrefix(port, "330"))
+	return all.count("server") > 0 && all.count("user") > 0 && (port == "" || strings.HasPrefix(port, "330"))
 }
 
-// hasOtherProduct reports whether the variables with a prefix hold the address of another product.
+// hasOtherProduct reports whether the variables with a prefix hold the address of another product. The driver decides,
+// or else the port, or else the host and the database.
 func (s sources) hasOtherProduct(prefix string) bool {
+	first := func(words ...string) string {
+		for _, prefix := range []string{prefix, strings.ReplaceAll(prefix, "TEST_", "")} {
+			for _, word := range words {
+				if value := s.expand(s.value(prefix+word), nil); value != "" {
+					return value
+				}
+			}
+		}
+		return ""
+	}
+
 	for _, word := range []string{"CONNECTION", "ENGINE", "DRIVER", "DIALECT", "CLIENT", "TYPE", "ADAPTER"} {
-		if otherDriver.MatchString(s.value(prefix + word)) {
-			return true
+		if driver := first(word); ownProduct.MatchString(driver) || otherDriver.MatchString(driver) {
+			return !ownProduct.MatchString(driver)
 		}
 	}
 
-	return otherPort.MatchString(s.value(prefix + "PORT"))
+	server := first(slices.Concat(hostWords, []string{"ADDR", "ADDRESS", "URL", "URI"})...)
+	port := cmp.Or(first("PORT"), server)
+	if otherPort.MatchString(port) {
+		return true
+	}
+
+	return !ownProduct.MatchString(prefix+" "+port) &&
+		(otherHost.MatchString(server) || sqliteFile.MatchString(first(databaseWords...)))
 }

@@ -9,143 +9,118 @@ import (
 	"seqd/cmd/seqd/tools/pgsql"
 )
 
-// This file finds the addresses through which the command can still reach a real server.
+// This file finds the addresses through which the command could still reach a real server, and which therefore prevent
+// the run. Its messages show no value, because a malformed address can have its password anywhere.
 
-// remaining returns a warning for each address that stays in effect in either reading of the files. It shows no value,
-// because a malformed address can have its password anywhere.
-func (d dotenv) remaining(environment []string, set overrides, command []string) (warnings []string) {
-	// Such a value consists of several lines, so an address in it can belong to another variable.
-	spansLines := func(v variable) bool { return strings.Contains(v.value, "\r") }
-	strict := slices.DeleteFunc(slices.Clone(d.strict), spansLines)
-
+// remaining describes each such address, with the way to redirect it and the way to keep it.
+func (all readings) remaining(set overrides, command []string) (problems []string) {
 	named := map[string]bool{}
-	for _, reading := range [][]variable{strict, d.lenient} {
-		s := newSources(environment, reading)
-		s.inherited = slices.DeleteFunc(s.inherited, variable.isLibpq) // The command does not inherit these.
-
-		for _, v := range s.dotenv {
-			if named[v.name] || !s.choosesServer(v, set) {
-				continue
-			}
-
-			// The application may load only some of the files.
-			loaded := s.preferring(v.file)
-			remedy := loaded.remedy(v, set, command)
-			if remedy == "" || loaded.value(v.name) != v.value {
+	for _, s := range slices.Backward(all) {
+		for _, v := range s.all() {
+			remedy := s.remedy(v, set, command)
+			if remedy == "" || named[v.name] {
 				continue
 			}
 
 			named[v.name] = true
-			warnings = append(warnings,
-				fmt.Sprintf("%s in %s still leads to a real server; to use the temporary database instead, %s",
-					v.name, pgsql.Printable(v.file), remedy))
+			where := "the environment"
+			if v.file != "" {
+				where = pgsql.Printable(v.file)
+			}
+
+			problems = append(problems, fmt.Sprintf("%s in %s can lead to a real server, and cannot be redirected\n"+
+				"  To use the temporary server, %s.\n"+
+				"  To choose its value on purpose, run: seqd run -- env %[1]s=VALUE COMMAND", v.name, where, remedy))
 		}
 	}
 
-	return warnings
+	return problems
 }
 
-// choosesServer reports whether a variable in a file names a server, and the command's environment does not override it.
-func (s sources) choosesServer(v variable, set overrides) bool {
-	if set[v.name] != "" || s.inherits(v.name) || v.value == "" {
-		return false
-	}
-	if v.isLibpq() { // Only these two override PGHOST.
-		return v.name == "PGSERVICE" || (v.name == "PGHOSTADDR" && s.expand(v.value, set) != host)
-	}
-
-	prefix, _ := v.serverPart()
-	return prefix != "" || v.isAddress()
-}
-
-// preferring returns the sources in which one file takes precedence over the others.
-func (s sources) preferring(file string) sources {
-	own := slices.DeleteFunc(slices.Clone(s.dotenv), func(v variable) bool { return v.file != file })
-	s.dotenv = slices.Concat(s.dotenv, own)
-	return s
-}
-
-// remedy returns how to redirect the address in a variable, or "" if it does not lead to a real server.
+// remedy returns how to redirect the address in a variable. It returns "" if the variable does not lead to a real
+// server, or if the command chooses its value.
 func (s sources) remedy(v variable, set overrides, command []string) string {
-	if v.isLibpq() && !s.changes(command, v.name) {
-		return "write it as " + v.name + "=VALUE, and save the file with LF or CRLF line endings"
+	if v.value == "" || v.isLibpq() || s.value(v.name) != v.value {
+		return ""
 	}
 
-	export := "export " + v.name + " with the same value before you start seqd run"
-	if strings.ContainsAny(v.name, ".-") { // A shell cannot export such a name, and may remove it from the environment.
-		export = "give it a name without dots and hyphens, and export it before you start seqd run"
+	// The temporary server's host with the old port can be a real server on this machine.
+	port := v.portName()
+	chosen := assigned(command, v.name)
+	if chosen != "" && (!strings.Contains(chosen, "PGHOST") || strings.Contains(chosen, "PGPORT") || s.value(port) == "") {
+		return ""
+	}
+	isHere := isLocal(s.expand(v.value, set))
+	if assigned(command, port) != "" && (chosen != "" || set[v.name] != "" || isHere) {
+		return ""
 	}
 
-	if s.isRealAddress(v, set) && !s.changes(command, v.name) {
-		return export
-	}
-
-	prefix, _ := v.serverPart()
-	port := prefix + "PORT"
-	if hostWithPort.MatchString(v.value) {
-		port = v.name
-	}
-
-	changed := s.changes(command, port) && (isLocal(s.expand(v.value, set)) || s.changes(command, v.name))
 	switch {
-	case changed || !s.isRealServer(v, set):
+	case s.isMovedHost(v, set):
+		return fmt.Sprintf("make the tests read %s, and export %[1]s=5432 before you start seqd run", port)
+	case v.file == "":
 		return ""
-	case v.isOwnPart():
-		return export
-	}
-
-	return "set all its parts from $PGHOST, $PGPORT, $PGUSER and $PGDATABASE in the command, with sh -c 'NAME=VALUE… COMMAND'"
-}
-
-// changes reports whether a command gives a variable another value, in the arguments of env or of a shell.
-func (s sources) changes(command []string, name string) bool {
-	lastAssignment := regexp.MustCompile(`(?s)^(?:.*[\s;&|(])?` + regexp.QuoteMeta(name) + `=["']?(.*)`)
-	m := lastAssignment.FindStringSubmatch(strings.Join(command, " "))
-	if m == nil {
-		return false
-	}
-
-	for _, same := range []string{s.value(name), "$" + name, "${" + name + "}"} {
-		if after, ok := strings.CutPrefix(m[1], same); ok && endOfWord.MatchString(after) {
-			return false
-		}
-	}
-
-	return true
-}
-
-var endOfWord = regexp.MustCompile(`^($|[\s;"'])`)
-
-// movedHost returns a warning if an application may combine the new host with a port and a name from its code, and
-// so reach a real server on this machine. It returns "" otherwise.
-func (s sources) movedHost(set overrides) string {
-	if slices.ContainsFunc(s.all(), func(v variable) bool { return v.isOwnPart() && is("PORT")(v) }) {
+	case v.isAddress() && v.hasOddName() && !s.followsServer(v):
+		return "give the variable a name without dots and hyphens"
+	case set[v.name] != "" || (isHere && set[port] != ""):
 		return ""
-	}
-
-	for _, v := range s.all() {
-		prefix, _ := v.part()
-		getsName := slices.ContainsFunc(databaseWords, func(word string) bool { return set[prefix+word] != "" })
-		getsHost := v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host
-
-		if getsHost && !getsName && !isLocal(s.expand(s.value(v.name), nil)) {
-			return fmt.Sprintf("%s now names this machine, so tests with a fixed port can reach a real server here; "+
-				"make them read %[2]sPORT, and export %[2]sPORT=5432 before you start seqd run", v.name, prefix)
-		}
+	case s.borrowsPort(v.value, set) || s.borrowsPort(s.value(port), set):
+		return ""
+	case s.isRealServer(v):
+		return "set all parts of the address from $PGHOST, $PGPORT, $PGUSER, $PGPASSWORD and $PGDATABASE in the command, with sh -c 'NAME=VALUE… COMMAND'"
 	}
 
 	return ""
 }
 
+// assigned returns the last assignment to a variable in the arguments of env or of a shell, or "".
+func assigned(command []string, name string) string {
+	text := strings.Join(command, " ")
+	if name == "" || !strings.Contains(text, name+"=") {
+		return ""
+	}
+
+	m := regexp.MustCompile(`(?s)^(?:.*[\s;&|(])?(` + regexp.QuoteMeta(name) + `=[^\s;]*)`).FindStringSubmatch(text)
+	if m == nil || strings.Trim(m[1][len(name):], `="'${}`) == name { // NAME=$NAME changes nothing.
+		return ""
+	}
+
+	return m[1]
+}
+
+// hostName matches the name of any variable for a host. The submatches are the text before and after that word.
+var hostName = regexp.MustCompile(`(?i)^(.*)(?:HOSTNAME|HOST|SERVER|ADDRESS|ADDR)(.*)$`)
+
+// portName returns the name of the variable for the port that belongs to a host, or "" if this one holds no host.
+func (v variable) portName() string {
+	m := hostName.FindStringSubmatch(v.name)
+	switch {
+	case m == nil || v.isAddress():
+		return ""
+	case v.name == strings.ToLower(v.name):
+		return m[1] + "port" + m[2]
+	}
+
+	return m[1] + "PORT" + m[2]
+}
+
+// isMovedHost reports whether an application may combine the new value of a host with a port from its code and a name
+// that is not redirected, and so reach a real server on this machine.
+func (s sources) isMovedHost(v variable, set overrides) bool {
+	if !v.isOwnPart() || !is(hostWords...)(v) || set[v.name] != host {
+		return false
+	}
+
+	prefix, _ := v.part()
+	getsName := slices.ContainsFunc(databaseWords, func(word string) bool { return set[prefix+word] != "" })
+	readsPort := slices.ContainsFunc(s.all(), func(v variable) bool { return v.isOwnPart() && is("PORT")(v) })
+	isInFiles := !s.inherits(v.name) && slices.ContainsFunc(s.dotenv, variable.namesDatabase)
+	return !getsName && !readsPort && (isInFiles || !isLocal(s.expand(v.value, nil)))
+}
+
 // isLocal reports whether a host reaches the same server as the constant host. Other loopback addresses do not.
 func isLocal(name string) bool {
 	return slices.Contains([]string{host, "localhost", "::1", "0.0.0.0"}, name) || strings.HasPrefix(name, "/")
-}
-
-// isRealAddress reports whether a variable holds a URL or a connection string that does not lead to the
-// temporary server.
-func (s sources) isRealAddress(v variable, set overrides) bool {
-	return v.isAddress() && !s.borrowsPort(v.value, set)
 }
 
 // borrowsPort reports whether a value gets the temporary server's port from a reference.
@@ -156,23 +131,19 @@ func (s sources) borrowsPort(value string, set overrides) bool {
 }
 
 // isRealServer reports whether a variable stands for an address in parts: it is the host, or else the port.
-func (s sources) isRealServer(v variable, set overrides) bool {
+func (s sources) isRealServer(v variable) bool {
+	port := v.portName()
+	hasUsualPort := port != "" && (s.value(port) == "5432" || strings.HasSuffix(v.value, ":5432"))
+
 	prefix, word := v.serverPart()
-	if prefix == "" || v.value == "" || s.hasOtherProduct(prefix) || s.borrowsPort(s.value(prefix+"PORT"), set) {
-		return false
+	if prefix == "" { // The name does not suggest a database.
+		return hasUsualPort
 	}
 
 	defined := func(word string) bool { return s.value(prefix+word) != "" }
-	hasDatabase := slices.ContainsFunc(databaseWords, defined)
-	if word != "PORT" {
-		return hasDatabase || v.isOwnPart()
-	}
-
-	// Without a host, POSTGRES_PORT and POSTGRES_DB configure a container.
-	if slices.ContainsFunc(hostWords, defined) || prefix == "POSTGRES_" {
+	if s.hasOtherProduct(prefix) || (word == "PORT" && slices.ContainsFunc(hostWords, defined)) {
 		return false
 	}
 
-	usesDefaultDatabase := v.isOwnPart() && !slices.ContainsFunc(s.dotenv, variable.namesDatabase)
-	return hasDatabase || usesDefaultDatabase
+	return slices.ContainsFunc(databaseWords, defined) || hasUsualPort
 }

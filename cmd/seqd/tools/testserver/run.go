@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -32,7 +33,7 @@ const (
 )
 
 // Run runs the command and returns the exit status for this process. It writes to errOut only if something fails, if
-// the command can reach a real server, if the result proves less than it seems, or if --set asks for a log.
+// the command could reach a real server, if the result proves less than it seems, or if --set asks for a log.
 func Run(c *config.Run, errOut *logsink.Sink) int {
 	words := []string(c.Command)
 	if len(words) == 0 {
@@ -64,7 +65,7 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 		return exitServerFailed
 	}
 
-	sources := newSources(os.Environ(), files.strict)
+	readings := newReadings(os.Environ(), files)
 	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
 
 	server, err := startServer(c.ServerFlags, requested, errOut.At(logsink.Ordinary))
@@ -92,11 +93,11 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 		return exitSignaled + int(sig.(syscall.Signal))
 	}
 
-	if sources.hasPartialAddress() {
+	if slices.ContainsFunc(readings, sources.hasPartialAddress) {
 		server.prepare(&to, c.Database == "")
 	}
 
-	if sources.needsServiceFile() {
+	if slices.ContainsFunc(readings, sources.needsServiceFile) {
 		if to.serviceFile, err = writeServiceFile(); err != nil {
 			fmt.Fprintf(errOut, "seqd: cannot override the PGSERVICE of the .env file: %v\n", err)
 			return exitServerFailed
@@ -104,16 +105,20 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 		defer os.Remove(to.serviceFile)
 	}
 
-	set := sources.overrides(to)
-	warn(errOut, append(files.remaining(os.Environ(), set, words), sources.movedHost(set)))
+	set := readings.overrides(to)
+	if problems := readings.remaining(set, words); problems != nil {
+		fmt.Fprintf(errOut, "seqd: %s\nseqd: %q was not run\n", strings.Join(problems, "\nseqd: "), words[0])
+		return exitServerFailed
+	}
 
-	command.Env = sources.environment(set)
+	likely := readings[len(readings)-1]
+	command.Env = likely.environment(set)
 	status, err := runCommand(command, signals)
 	if err != nil {
 		return cannotRun(words[0], err, errOut)
 	}
 
-	return report(server, to.address, status, []string{skipped, mergedDatabases(sources.merged())}, errOut)
+	return report(server, to.address, status, []string{skipped, mergedDatabases(likely.merged(set, words))}, errOut)
 }
 
 // writeServiceFile returns the path of a new temporary file that defines the empty service serviceName.
@@ -124,7 +129,7 @@ func writeServiceFile() (string, error) {
 	}
 
 	_, err = f.WriteString("[" + serviceName + "]\n")
-	return f.Name(), errors.Join(err, f.Close())
+	return f.Name(), errors.Join(err, f.Chmod(0o644), f.Close()) // The command may switch to another user.
 }
 
 func cannotRun(name string, err error, errOut io.Writer) int {

@@ -7,6 +7,16 @@ import (
 	"strings"
 )
 
+// readings holds the sources for each result of readDotenv. An address counts if any of them has it.
+type readings []sources
+
+func newReadings(environment []string, dotenv [][]variable) (all readings) {
+	for _, variables := range dotenv {
+		all = append(all, newSources(environment, variables))
+	}
+	return all
+}
+
 // sources holds the variables from which the command may take an address.
 type sources struct {
 	inherited []variable
@@ -14,7 +24,7 @@ type sources struct {
 }
 
 func newSources(environment []string, dotenv []variable) sources {
-	s := sources{dotenv: dotenv}
+	s := sources{dotenv: slices.Clone(dotenv)}
 	for _, entry := range environment {
 		name, value, _ := strings.Cut(entry, "=")
 		s.inherited = append(s.inherited, variable{name: name, value: value})
@@ -22,24 +32,38 @@ func newSources(environment []string, dotenv []variable) sources {
 
 	for _, list := range [][]variable{s.inherited, s.dotenv} {
 		for i, v := range list {
-			list[i].databases = s.databases(v)
+			list[i] = s.withDatabases(v)
 		}
 	}
 
 	return s
 }
 
-// databases returns the database of each PostgreSQL address in a variable. See address.redirect.
-func (s sources) databases(v variable) []string {
-	_, found := address{}.redirect(v.value)
-	if found == nil || isOtherProduct(v, s.expand(v.value, nil)) {
-		return nil
+// withDatabases returns a variable with the database of each PostgreSQL address in it. If the address in a file results
+// only from references, as in ${SERVER_URL}/shop, it also expands them. Redirecting the referenced variable would not be
+// enough, because some libraries take its value from the file.
+func (s sources) withDatabases(v variable) variable {
+	value, expanded := v.value, s.expand(v.value, nil)
+	_, found := address{}.redirect(value)
+	if found == nil && v.file != "" {
+		value = expanded
+		_, found = address{}.redirect(value)
 	}
-	return found
+
+	if found != nil && !isOtherProduct(v, expanded) {
+		v.value, v.databases = value, found
+	}
+
+	return v
 }
 
 // all returns the variables in a new slice.
 func (s sources) all() []variable { return slices.Concat(s.dotenv, s.inherited) }
+
+// effective returns the inherited variables, and those in the files that the environment lacks.
+func (s sources) effective() []variable {
+	return slices.DeleteFunc(s.all(), func(v variable) bool { return v.file != "" && s.inherits(v.name) })
+}
 
 // inherits reports whether the environment has a variable.
 func (s sources) inherits(name string) bool { return has(s.inherited, name) }

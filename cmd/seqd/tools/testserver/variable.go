@@ -37,7 +37,7 @@ var commonPrefixes = []string{"DB_", "DATABASE_", "POSTGRES_"}
 type variable struct {
 	name, value string
 	file        string   // Path of the .env file; "" for an inherited variable.
-	databases   []string // Result of sources.databases.
+	databases   []string // See sources.withDatabases and address.redirect.
 }
 
 // isAddress reports whether the variable contains a URL or a connection string for PostgreSQL.
@@ -47,6 +47,9 @@ func (v variable) isAddress() bool { return v.databases != nil }
 func (v variable) isIncomplete() bool {
 	return slices.ContainsFunc(v.databases, func(name string) bool { return name == "" || strings.Contains(name, "$") })
 }
+
+// hasOddName reports whether a shell may remove the variable from the environment.
+func (v variable) hasOddName() bool { return strings.ContainsAny(v.name, ".-") }
 
 // isLibpq reports whether the variable is one of libpq's connection variables.
 func (v variable) isLibpq() bool { return connectionVariable.MatchString(v.name) }
