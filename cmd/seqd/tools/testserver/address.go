@@ -14,8 +14,9 @@ import (
 
 const host = "127.0.0.1"
 
-// address identifies the database of the temporary server.
-type address struct{ port, user, database string }
+// address identifies the database of the temporary server. Only other OS users need the password, which is valid for
+// every role. It consists of letters and digits, so no syntax needs to quote it.
+type address struct{ port, user, password, database string }
 
 // part returns the value for a variable whose name ends with the given word.
 func (a address) part(word string) string {
@@ -163,10 +164,10 @@ func urlDatabase(place string, query parameters) string {
 
 // url returns the database's URL with further parameters.
 func (a address) url(scheme string, query []string) string {
-	user := conninfo.Escape(a.user) + "@"
+	user := conninfo.Escape(a.user) + ":" + a.password + "@"
 	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
 		user = ""
-		query = append(query, "user="+conninfo.Escape(a.user))
+		query = append(query, "user="+conninfo.Escape(a.user), "password="+a.password)
 	}
 	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+conninfo.Escape(a.database)+
 		"?"+strings.Join(query, "&"), "?")
@@ -184,7 +185,9 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 	rest := strings.TrimPrefix(strings.TrimSpace(value), prefix)
 	if prefix == "" && semicolonKeyword.MatchString(quoted.ReplaceAllString(rest, "")) {
 		if all := parameters(semicolonPair.FindAllString(rest, -1)); all.nameDatabase(value) {
-			place := []string{"Host=" + host, "Port=" + a.port, "Database=" + a.database, "Username=" + a.user}
+			place := []string{
+				"Host=" + host, "Port=" + a.port, "Database=" + a.database, "Username=" + a.user, "Password=" + a.password,
+			}
 			return strings.Join(append(place, all.kept()...), ";"), all
 		}
 	}
@@ -201,6 +204,7 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 		"port=" + a.port,
 		"dbname=" + conninfo.Quote(a.database),
 		"user=" + conninfo.Quote(a.user),
+		"password=" + a.password,
 	}
 	return prefix + strings.Join(append(place, all.kept()...), " "), all
 }

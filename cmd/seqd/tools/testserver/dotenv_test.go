@@ -116,7 +116,7 @@ func TestValuesFromFiles(t *testing.T) {
 		".env.test": "A=postgresql+asyncpg://127.0.0.2/test?schema=b",
 	})).overrides(temporary)
 
-	const place = "://me@127.0.0.1:7/app"
+	const place = "://me:PW@127.0.0.1:7/app"
 	if set["A"] != "postgresql+asyncpg"+place+"?schema=b" || set["JSON"] != `{"db": "postgres`+place+`"}` {
 		t.Errorf("got %q", set)
 	}

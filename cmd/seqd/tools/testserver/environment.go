@@ -86,6 +86,7 @@ func (s sources) setStandard(set overrides, to target) {
 	set.add("PGHOST", host)
 	set.add("PGPORT", to.port)
 	set.add("PGUSER", to.user)
+	set.add("PGPASSWORD", to.password)
 	set.add("PGDATABASE", to.database)
 	set.add("PGSSLMODE", "disable") // Some drivers require TLS by default, and others reject this parameter in a URL.
 
@@ -118,6 +119,13 @@ func (s sources) redirectParts(set overrides, to target) {
 		for _, word := range slices.Concat(userWords, databaseWords) {
 			if s.inherits(prefix+word) || !to.hasOwnDatabase {
 				set.add(prefix+word, to.part(word))
+			}
+		}
+
+		set.add(prefix+"PASSWORD", to.password)
+		for _, word := range []string{"PASS", "PASSWD", "PWD"} {
+			if has(s.all(), prefix+word) {
+				set.add(prefix+word, to.password)
 			}
 		}
 

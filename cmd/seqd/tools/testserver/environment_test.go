@@ -11,20 +11,20 @@ import (
 )
 
 // temporary is the server to which the tests redirect.
-var temporary = target{address: address{port: "7", user: "me", database: "app"}, serviceFile: "file"}
+var temporary = target{address: address{port: "7", user: "me", password: "PW", database: "app"}, serviceFile: "file"}
 
 func environmentFor(s sources, to target) []string { return s.environment(s.overrides(to)) }
 
 func TestEnvironment(t *testing.T) {
 	const (
-		place    = "me@127.0.0.1:7/app"
-		keywords = "host=127.0.0.1 port=7 dbname='app' user='me'"
+		place    = "me:PW@127.0.0.1:7/app"
+		keywords = "host=127.0.0.1 port=7 dbname='app' user='me' password=PW"
 		kept     = "(kept)"
 	)
 
 	always := environmentFor(sources{}, temporary)
 	want := "DATABASE_URL=postgresql://" + place +
-		" PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"
+		" PGDATABASE=app PGHOST=127.0.0.1 PGPASSWORD=PW PGPORT=7 PGSSLMODE=disable PGUSER=me"
 	if strings.Join(always, " ") != want {
 		t.Errorf("got %q, want %s", always, want)
 	}
@@ -52,8 +52,8 @@ func TestEnvironment(t *testing.T) {
 			`","b":"postgres://` + place + `"}`,
 		"DSN=host=127.0.0.2 port=5432":                          "DSN=" + keywords,
 		"DSN=user=u password='a b' host = 127.0.0.2":            "DSN=" + keywords,
-		"DB=Database=live; Host=127.0.0.2":                      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
-		"DB=Server=127.0.0.2;Port=5432;User Id=u":               "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DB=Database=live; Host=127.0.0.2":                      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW",
+		"DB=Server=127.0.0.2;Port=5432;User Id=u":               "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW",
 		"URLS=postgres:///a?schema=a,postgres://127.0.0.2/live": "URLS=postgres://" + place,
 		"TAGS=env=ci service=web":                               kept, "TAGS=host=runner": kept,
 		"DB=Server=127.0.0.2;Database=live;User Id=sa": kept, "DB=Server=127.0.0.2,1433;Database=live": kept,
@@ -61,8 +61,8 @@ func TestEnvironment(t *testing.T) {
 		"DB=Server=127.0.0.2;Database=live;Trusted_Connection=True": kept,
 		"DSN=dbi:mysql:host=127.0.0.2;database=live":                kept,
 
-		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Search Path=app",
-		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable":                                              "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;SSL Mode=Disable",
+		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW;Search Path=app",
+		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable":                                              "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW;SSL Mode=Disable",
 		"DB=Server=127.0.0.2;Database=live;Uid=u;Pwd=p":                                                 kept,
 		"RUN=NODE_ENV=test node s.js --host=0.0.0.0 --port=3000":                                        kept,
 		"DSN=host=127.0.0.2 dbname=live password=a;b=c": "DSN=" +
@@ -79,7 +79,7 @@ func TestEnvironment(t *testing.T) {
 		"URL=postgres://127.0.0.2/live?sslmode=disable&socket_timeout=5&password=p": "URL=postgres://" +
 			place + "?sslmode=disable&socket_timeout=5",
 		"URL=postgres://127.0.0.2/live?target_session_attrs=standby&channel_binding=require&ssl=true": "URL=postgres://" + place,
-		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                                      "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
+		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                                      "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me&password=PW",
 		"DSN=user=u dbname=live": "DSN=" +
 			keywords,
 		"DSN=host=127.0.0.2 user=u": "DSN=" +
@@ -88,7 +88,7 @@ func TestEnvironment(t *testing.T) {
 			keywords,
 		"DSN=pgsql:host=127.0.0.2;dbname=live": "DSN=pgsql:" +
 			keywords,
-		"DB=Host=127.0.0.2;Database=live": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DB=Host=127.0.0.2;Database=live": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW",
 
 		"URL=postgres://127.0.0.2/live?sslmode=prefer&schema=a": "URL=postgres://" + place + "?schema=a",
 		"URL=postgres://127.0.0.2/live?sslmode=allow":           "URL=postgres://" + place,
@@ -114,11 +114,11 @@ func TestEnvironment(t *testing.T) {
 }
 
 func TestOddNamesSurviveInConnectionStrings(t *testing.T) {
-	to := address{port: "7", user: "a:b@c d", database: `x/y?z='\+%é`}
+	to := address{port: "7", user: "a:b@c d", password: "PW", database: `x/y?z='\+%é`}
 	redirected, _ := to.redirect("dbname=x user=y")
 	for _, text := range []string{to.url("postgresql", nil), redirected} {
 		c, err := pgconn.ParseConfig(text)
-		if err != nil || c.User != to.user || c.Database != to.database || c.Port != 7 {
+		if err != nil || c.User != to.user || c.Password != "PW" || c.Database != to.database || c.Port != 7 {
 			t.Errorf("%s: got %+v, %v", text, c, err)
 		}
 	}
@@ -156,23 +156,24 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"POSTGRES_DB=test", "SQL_HOST=127.0.0.2", "SQL_HOST SQL_PORT POSTGRES_DB SQL_USER", whole},
 		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", whole},
 		{"DB_HOST=127.0.0.2:5432 SQL_HOST=::1", "", "DB_HOST DB_PORT SQL_HOST", "127.0.0.1:7 7 127.0.0.1"},
-		{"URL=postgres:///live?schema=${S}", "S=a", "URL", "postgres://me@127.0.0.1:7/app?schema=a"},
+		{"URL=postgres:///live?schema=${S}", "S=a", "URL", "postgres://me:PW@127.0.0.1:7/app?schema=a"},
+		{"DB_HOST=127.0.0.2 DB_PASSWORD=x", "DB_PASS=x", "DB_PASSWORD DB_PASS DB_PWD", "PW PW -"},
 		{"DB_SSLMODE=require", "", "DB_SSLMODE", "disable"},
-		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me@127.0.0.1:7/app"},
-		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
+		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me:PW@127.0.0.1:7/app"},
+		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me:PW@127.0.0.1:7/app"},
 		{"PGSERVICE=test", "PGSERVICE=live PGHOSTADDR=127.0.0.2", "PGSERVICE PGSERVICEFILE PGHOSTADDR",
 			"seqd file 127.0.0.1"},
 		{"", "DB_HOST=127.0.0.2 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
 		{"", "DB_HOST=mysql DB_PORT=5432", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
 		{"DB_HOST=127.0.0.2", "DB_CONNECTION=sqlite", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
-		{"", "URL=postgres://127.0.0.2/other?schema=a", "URL", "postgres://me@127.0.0.1:7/app?schema=a"},
+		{"", "URL=postgres://127.0.0.2/other?schema=a", "URL", "postgres://me:PW@127.0.0.1:7/app?schema=a"},
 		{"", "DATABASE_URL=postgresql+asyncpg://127.0.0.2/other", "DATABASE_URL",
-			"postgresql+asyncpg://me@127.0.0.1:7/app"},
-		{"", "S=postgres URL=${S}://127.0.0.2/other", "S URL", "- postgres://me@127.0.0.1:7/app"},
-		{"", "A=postgres://127.0.0.2 URL=${A}/other", "URL", "postgres://me@127.0.0.1:7/app"},
-		{"", "URL=${DATABASE_URL:-postgres://127.0.0.2/live}", "URL", "postgres://me@127.0.0.1:7/app"},
-		{"", "PGPORT=5432 URL=postgres://localhost:$PGPORT/live", "URL", "postgres://me@127.0.0.1:7/app"},
-		{"", "URL=jdbc:postgresql:live", "URL", "jdbc:postgresql://127.0.0.1:7/app?user=me"},
+			"postgresql+asyncpg://me:PW@127.0.0.1:7/app"},
+		{"", "S=postgres URL=${S}://127.0.0.2/other", "S URL", "- postgres://me:PW@127.0.0.1:7/app"},
+		{"", "A=postgres://127.0.0.2 URL=${A}/other", "URL", "postgres://me:PW@127.0.0.1:7/app"},
+		{"", "URL=${DATABASE_URL:-postgres://127.0.0.2/live}", "URL", "postgres://me:PW@127.0.0.1:7/app"},
+		{"", "PGPORT=5432 URL=postgres://localhost:$PGPORT/live", "URL", "postgres://me:PW@127.0.0.1:7/app"},
+		{"", "URL=jdbc:postgresql:live", "URL", "jdbc:postgresql://127.0.0.1:7/app?user=me&password=PW"},
 
 		{"URL=sqlite://", "URL=postgres://127.0.0.2/other", "URL", "sqlite://"},
 		{"", "URL=postgres://$PGHOST:${PGPORT}/shadow", "URL", "-"},
@@ -234,8 +235,8 @@ func TestOwnDatabaseAddsNoNameOrUser(t *testing.T) {
 func TestReferencesInFile(t *testing.T) {
 	const (
 		old    = "postgresql+asyncpg://${U}:${P}@${H}/${N}"
-		url    = "postgresql+asyncpg://me@127.0.0.1:7/app"
-		npgsql = "Host=127.0.0.1;Port=7;Database=app;Username=me"
+		url    = "postgresql+asyncpg://me:PW@127.0.0.1:7/app"
+		npgsql = "Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW"
 		kept   = "-"
 	)
 

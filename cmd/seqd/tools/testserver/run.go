@@ -7,6 +7,7 @@ package testserver
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -66,9 +67,13 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 	}
 
 	readings := newReadings(os.Environ(), files)
-	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
+	to := target{address: address{
+		user:     cmp.Or(c.Superuser, "postgres"),
+		password: rand.Text(),
+		database: cmp.Or(c.Database, dbname.Default),
+	}}
 
-	server, err := startServer(c.ServerFlags, requested, errOut.At(logsink.Ordinary))
+	server, err := startServer(c.ServerFlags, to.password, requested, errOut.At(logsink.Ordinary))
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: cannot start the temporary server: %v\n", err)
 		return exitServerFailed

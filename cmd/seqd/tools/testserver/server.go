@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
 	"seqd/protocol/conninfo"
 )
@@ -30,7 +31,7 @@ type started struct {
 }
 
 // startServer starts an ephemeral server, and copies the requested messages of its log to out.
-func startServer(flags, requested []string, out io.Writer) (*server, error) {
+func startServer(flags []string, password string, requested []string, out io.Writer) (*server, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -42,11 +43,12 @@ func startServer(flags, requested []string, out io.Writer) (*server, error) {
 		"--socket-dir=off", "--log-format=json", "--log-level=" + s.log.level(), proc.ParentFlag(),
 	}, flags)...)
 
-	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
+	// The flags and the password are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") ||
 			strings.HasPrefix(entry, "NOTIFY_SOCKET=")
 	})
+	cmd.Env = append(cmd.Env, config.RunPasswordVariable+"="+password)
 
 	cmd.Stdin = os.Stdin // for --init /dev/stdin
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -60,24 +62,24 @@ const askTimeout = 30 * time.Second
 
 // ask calls f with a new session. The defaults that the user has given to sessions do not restrict it.
 func (s *server) ask(a address, f func(context.Context, *pgx.Conn) error) error {
-	config, err := conninfo.ConfigAlone(a.url("postgresql", []string{"sslmode=disable"}))
+	login, err := conninfo.ConfigAlone(a.url("postgresql", []string{"sslmode=disable"}))
 	if err != nil {
 		return err
 	}
-	config.RuntimeParams = map[string]string{
+	login.RuntimeParams = map[string]string{
 		"default_transaction_read_only": "off",
 		"statement_timeout":             "0",
 		"idle_session_timeout":          "0",
 		"role":                          "none",
 	}
 	if s.log.requested != nil { // The user wants to see only the command's statements.
-		config.RuntimeParams = conninfo.Unlogged(config.RuntimeParams)
+		login.RuntimeParams = conninfo.Unlogged(login.RuntimeParams)
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 
-	conn, err := pgx.ConnectConfig(ctx, config)
+	conn, err := pgx.ConnectConfig(ctx, login)
 	if err != nil {
 		return err
 	}
