@@ -41,7 +41,7 @@ func TestTrialWithHiddenOwners(t *testing.T) {
 	}
 }
 
-// TestHiddenSocketOwners checks that the cluster port admits the same users as on any other system.
+// TestHiddenSocketOwners checks that the cluster port and the Unix socket admit the same users as on any other system.
 func TestHiddenSocketOwners(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.NeedsRoot)
@@ -50,8 +50,14 @@ func TestHiddenSocketOwners(t *testing.T) {
 	m.prefix = hideOwners(t)
 
 	port := ports.AddrForTest(t)
-	first := m.serve(t, serversUser, "--cluster-listen", port, "--admin-listen", "127.0.0.1:0")
-	sqltest.Run(t, first.DSN(), "CREATE SEQUENCE s START 7")
+	first := m.serve(t, serversUser, "--cluster-listen", port, "--admin-listen", "127.0.0.1:0",
+		"--socket-dir", m.home(serversUser))
+	sqltest.Run(t, fmt.Sprintf("host=%s port=%d user=postgres", m.home(serversUser), first.Port()),
+		"CREATE SEQUENCE s START 7; ALTER ROLE postgres PASSWORD 'secret'")
+
+	if _, err := sqltest.TryRun(t.Context(), first.DSN(), "SELECT 1"); sqltest.Code(err) != "28P01" {
+		t.Errorf("login over TCP without a password: got %v, want 28P01", err)
+	}
 
 	for _, args := range [][]string{{"backup", "file"}, {"health"}} {
 		args = append(args, "--node", port)
@@ -85,7 +91,7 @@ func TestHiddenSocketOwners(t *testing.T) {
 		Args:    []string{"--cluster-listen", ports.AddrForTest(t), "--join", port},
 		Prefix:  m.as(serversUser),
 	})
-	if got := sqltest.Run(t, second.DSN(), "SELECT nextval('s')").First(); got != "7" {
+	if got := sqltest.Run(t, second.DSN()+"&password=secret", "SELECT nextval('s')").First(); got != "7" {
 		t.Errorf("the node that has joined returned %s, want 7", got)
 	}
 

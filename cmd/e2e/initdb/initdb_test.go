@@ -113,7 +113,8 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 	s.expect("", "wrong", "select 1", "28P01")
 	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
-	start(t, "", "--data-dir", data).await("clients can log in without it")
+	// Without the password option, the server's OS user needs none.
+	start(t, "", "--data-dir", data).await("ready:").expect("", "", "select 1", "1")
 }
 
 func TestClusterInitializesOnce(t *testing.T) {

@@ -31,6 +31,7 @@ const (
 var sharedCluster = seqdserver.Shared(func() (*seqdserver.Cluster, error) {
 	return seqdserver.StartVoters(seqdserver.ClusterOptions{
 		Nodes: nodes,
+		Args:  []string{"--allow-unauthenticated"}, // PgBouncer may run as another user.
 		Logs:  []io.Writer{&sharedLog, &sharedLog, &sharedLog},
 	})
 })
