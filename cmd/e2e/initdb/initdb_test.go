@@ -98,7 +98,7 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 	dir := files(t, map[string]string{"1.sql": "create sequence s", "hba": "host all all all trust"})
 	s := start(t, password, "--data-dir", data, "--socket-dir", data, "--init", dir).await("ready:")
 	s.await("the configured password is not the superuser's password")
-	s.expect("", password, "select 1", "28P01")
+	s.expect("", password, "select 1", "28000") // No role has a password yet.
 	s.expect("host="+data, "", "alter role postgres password 'new'; select 1", "1")
 	s.expect("", "new", "select nextval('s')", "42P01")
 	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
