@@ -22,7 +22,8 @@ func TestOtherUser(t *testing.T) {
 
 	// The function "other" prints the role of a session, or "refused".
 	other := fmt.Sprintf(`cd /; other() { HOME=/ setpriv --reuid=%d --regid=%[1]d --clear-groups %s `+
-		`-XAtwc 'SELECT current_user' "$@" 2>/dev/null || echo refused; }; `, otheruser.Nobody, pgserver.Program(t, "psql"))
+		`-XAtwc 'SELECT current_user' "$@" 2>/dev/null || echo refused; }; `,
+		otheruser.Nobody, pgserver.Program(t, "psql"))
 
 	steps := []struct{ script, want string }{
 		{`other`, "postgres"},
@@ -38,8 +39,8 @@ func TestOtherUser(t *testing.T) {
 	}
 
 	p := project{
-		dotenv: "DB_HOST=127.0.0.1\nDB_PASSWORD=secret\nDSN=host=127.0.0.1 port=1\nJDBC_URL=jdbc:postgresql://127.0.0.1:1/\n" +
-			"PGSERVICE=live",
+		dotenv: "DB_HOST=127.0.0.1\nDB_PASSWORD=secret\nDSN=host=127.0.0.1 port=1\n" +
+			"JDBC_URL=jdbc:postgresql://127.0.0.1:1/\nPGSERVICE=live",
 		script: other + `q '' "CREATE ROLE tester LOGIN PASSWORD 'own'"`,
 	}
 

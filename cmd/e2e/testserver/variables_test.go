@@ -130,7 +130,8 @@ func TestRemainingAddressPreventsTheRun(t *testing.T) {
 	config, err := pgconn.ParseConfig(other.DSN())
 	must.OK(t, err)
 
-	dotenv := fmt.Sprintf("APP_DB_HOST=127.0.0.1\nAPP_DB_PORT=%d\nAPP_DB_NAME=postgres\nAPP_DB_PASSWORD=secret\n", config.Port)
+	dotenv := fmt.Sprintf("APP_DB_HOST=127.0.0.1\nAPP_DB_PORT=%d\nAPP_DB_NAME=postgres\nAPP_DB_PASSWORD=secret\n",
+		config.Port)
 	script := environmentWins + "; " + pgserver.Program(t, "psql") +
 		` -XAt -h $APP_DB_HOST -p $APP_DB_PORT -d $APP_DB_NAME -c "SELECT to_regclass('real') IS NOT NULL"`
 	with := func(args ...string) result {

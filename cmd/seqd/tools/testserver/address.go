@@ -186,7 +186,8 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 	if prefix == "" && semicolonKeyword.MatchString(quoted.ReplaceAllString(rest, "")) {
 		if all := parameters(semicolonPair.FindAllString(rest, -1)); all.nameDatabase(value) {
 			place := []string{
-				"Host=" + host, "Port=" + a.port, "Database=" + a.database, "Username=" + a.user, "Password=" + a.password,
+				"Host=" + host, "Port=" + a.port, "Database=" + a.database,
+				"Username=" + a.user, "Password=" + a.password,
 			}
 			return strings.Join(append(place, all.kept()...), ";"), all
 		}

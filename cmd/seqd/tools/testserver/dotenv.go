@@ -102,9 +102,9 @@ func lastOfEach(variables []variable) (last []variable) {
 	return last
 }
 
-// findVariables returns the assignments in a text. The strict reading has only the lines NAME=VALUE, which every library
-// reads, and only a # after a space starts a comment. The lenient one also has NAME: VALUE, lines that end in a lone CR,
-// names with dots or hyphens, and assignments of several lines.
+// findVariables returns the assignments in a text. The strict reading has only the lines NAME=VALUE, which every
+// library reads, and only a # after a space starts a comment. The lenient one also has NAME: VALUE, lines that end in a
+// lone CR, names with dots or hyphens, and assignments of several lines.
 func findVariables(text, path string, strict bool) (variables []variable) {
 	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
 		indent, separator, attachedComment := m[1], m[3], m[10]

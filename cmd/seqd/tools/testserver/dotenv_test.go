@@ -32,7 +32,8 @@ func TestReadDotenv(t *testing.T) {
 }
 
 func TestDotenvEncodings(t *testing.T) {
-	if got := strictOf(filesWith(t, map[string]string{".env": "\xff\xfeA\x00=\x00\xfc\x00"})); len(got) != 1 || got[0].value != "ü" {
+	got := strictOf(filesWith(t, map[string]string{".env": "\xff\xfeA\x00=\x00\xfc\x00"}))
+	if len(got) != 1 || got[0].value != "ü" {
 		t.Errorf("UTF-16: got %q", got)
 	}
 
@@ -65,7 +66,8 @@ func TestSyntax(t *testing.T) {
 		{text: "QUOTE='tis\nA: " + url + "\nB='b'", redirected: "A"},
 		{text: "A=" + url + "\nA: unused", redirected: "A"},
 		{text: "A: host=127.0.0.2 password=a#b dbname=live", redirected: "A"},
-		{text: "reports.url=" + url + "\nmy-url: " + url, redirected: "my-url reports.url", refused: "reports.url my-url"},
+		{text: "reports.url=" + url + "\nmy-url: " + url,
+			redirected: "my-url reports.url", refused: "reports.url my-url"},
 
 		{text: "# A: " + url + "\r# B=" + url},
 		{text: url + "\nA:" + url},

@@ -54,8 +54,8 @@ func (set overrides) add(name, value string) {
 	}
 }
 
-// redirectAddresses redirects the URLs and connection strings (rule 1). It returns the variables whose references must be
-// expanded. An inherited URL has some after a .env file was exported without a shell.
+// redirectAddresses redirects the URLs and connection strings (rule 1). It returns the variables whose references must
+// be expanded. An inherited URL has some after a .env file was exported without a shell.
 func (s sources) redirectAddresses(set overrides, to target) (names []string) {
 	for _, v := range s.effective() {
 		if !v.isAddress() || v.isLibpq() || s.followsServer(v) {

@@ -19,6 +19,7 @@ func TestEnvironment(t *testing.T) {
 	const (
 		place    = "me:PW@127.0.0.1:7/app"
 		keywords = "host=127.0.0.1 port=7 dbname='app' user='me' password=PW"
+		npgsql   = "Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW"
 		kept     = "(kept)"
 	)
 
@@ -52,8 +53,8 @@ func TestEnvironment(t *testing.T) {
 			`","b":"postgres://` + place + `"}`,
 		"DSN=host=127.0.0.2 port=5432":                          "DSN=" + keywords,
 		"DSN=user=u password='a b' host = 127.0.0.2":            "DSN=" + keywords,
-		"DB=Database=live; Host=127.0.0.2":                      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW",
-		"DB=Server=127.0.0.2;Port=5432;User Id=u":               "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW",
+		"DB=Database=live; Host=127.0.0.2":                      "DB=" + npgsql,
+		"DB=Server=127.0.0.2;Port=5432;User Id=u":               "DB=" + npgsql,
 		"URLS=postgres:///a?schema=a,postgres://127.0.0.2/live": "URLS=postgres://" + place,
 		"TAGS=env=ci service=web":                               kept, "TAGS=host=runner": kept,
 		"DB=Server=127.0.0.2;Database=live;User Id=sa": kept, "DB=Server=127.0.0.2,1433;Database=live": kept,
@@ -61,10 +62,12 @@ func TestEnvironment(t *testing.T) {
 		"DB=Server=127.0.0.2;Database=live;Trusted_Connection=True": kept,
 		"DSN=dbi:mysql:host=127.0.0.2;database=live":                kept,
 
-		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW;Search Path=app",
-		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable":                                              "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW;SSL Mode=Disable",
-		"DB=Server=127.0.0.2;Database=live;Uid=u;Pwd=p":                                                 kept,
-		"RUN=NODE_ENV=test node s.js --host=0.0.0.0 --port=3000":                                        kept,
+		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=" +
+			npgsql + ";Search Path=app",
+		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable": "DB=" +
+			npgsql + ";SSL Mode=Disable",
+		"DB=Server=127.0.0.2;Database=live;Uid=u;Pwd=p":          kept,
+		"RUN=NODE_ENV=test node s.js --host=0.0.0.0 --port=3000": kept,
 		"DSN=host=127.0.0.2 dbname=live password=a;b=c": "DSN=" +
 			keywords,
 		"URL=postgres://127.0.0.2/live?%70ort=5432": "URL=postgres://" + place,
@@ -79,7 +82,8 @@ func TestEnvironment(t *testing.T) {
 		"URL=postgres://127.0.0.2/live?sslmode=disable&socket_timeout=5&password=p": "URL=postgres://" +
 			place + "?sslmode=disable&socket_timeout=5",
 		"URL=postgres://127.0.0.2/live?target_session_attrs=standby&channel_binding=require&ssl=true": "URL=postgres://" + place,
-		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                                      "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me&password=PW",
+		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live": "SPRING_DATASOURCE_URL=" +
+			"jdbc:postgresql://127.0.0.1:7/app?user=me&password=PW",
 		"DSN=user=u dbname=live": "DSN=" +
 			keywords,
 		"DSN=host=127.0.0.2 user=u": "DSN=" +
@@ -88,7 +92,7 @@ func TestEnvironment(t *testing.T) {
 			keywords,
 		"DSN=pgsql:host=127.0.0.2;dbname=live": "DSN=pgsql:" +
 			keywords,
-		"DB=Host=127.0.0.2;Database=live": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Password=PW",
+		"DB=Host=127.0.0.2;Database=live": "DB=" + npgsql,
 
 		"URL=postgres://127.0.0.2/live?sslmode=prefer&schema=a": "URL=postgres://" + place + "?schema=a",
 		"URL=postgres://127.0.0.2/live?sslmode=allow":           "URL=postgres://" + place,

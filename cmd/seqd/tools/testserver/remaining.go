@@ -44,18 +44,17 @@ func (s sources) remedy(v variable, set overrides, command []string) string {
 		return ""
 	}
 
-	// The temporary server's host with the old port can be a real server on this machine.
 	port := v.portName()
 	chosen := assigned(command, v.name)
-	if chosen != "" && (!strings.Contains(chosen, "PGHOST") || strings.Contains(chosen, "PGPORT") || s.value(port) == "") {
-		return ""
-	}
+	// The temporary server's host with the old port can be a real server on this machine.
+	needsPort := strings.Contains(chosen, "PGHOST") && !strings.Contains(chosen, "PGPORT") && s.value(port) != ""
 	isHere := isLocal(s.expand(v.value, set))
-	if assigned(command, port) != "" && (chosen != "" || set[v.name] != "" || isHere) {
-		return ""
-	}
 
 	switch {
+	case chosen != "" && !needsPort:
+		return ""
+	case assigned(command, port) != "" && (chosen != "" || set[v.name] != "" || isHere):
+		return ""
 	case s.isMovedHost(v, set):
 		return fmt.Sprintf("make the tests read %s, and export %[1]s=5432 before you start seqd run", port)
 	case v.file == "":

@@ -40,8 +40,8 @@ func newSources(environment []string, dotenv []variable) sources {
 }
 
 // withDatabases returns a variable with the database of each PostgreSQL address in it. If the address in a file results
-// only from references, as in ${SERVER_URL}/shop, it also expands them. Redirecting the referenced variable would not be
-// enough, because some libraries take its value from the file.
+// only from references, as in ${SERVER_URL}/shop, it also expands them. Redirecting the referenced variable would not
+// be enough, because some libraries take its value from the file.
 func (s sources) withDatabases(v variable) variable {
 	value, expanded := v.value, s.expand(v.value, nil)
 	_, found := address{}.redirect(value)
