@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/otheruser"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/seqd/config"
 	"seqd/protocol/phrase"
 	"seqd/server/certs"
@@ -47,7 +48,7 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for _, flag := range []string{" --listen 0.0.0.0:5433 ", " --hba-file ", " --tls-cert ", " --tls-key "} {
+		for _, flag := range []string{" --listen 0.0.0.0:5433 ", " --tls-cert ", " --tls-key "} {
 			if strings.Count(out.String(), flag) != 2 {
 				t.Errorf("a start command lacks%s:\n%s", flag, &out)
 			}
@@ -102,6 +103,28 @@ func TestRenewalKeepsOwnership(t *testing.T) {
 		}
 		if err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
 			t.Errorf("%s: the key's owner has changed (%v)", owned, err)
+		}
+	}
+}
+
+// TestCertWritesNoRules checks that the start command names a rules file only if the operator has written one.
+func TestCertWritesNoRules(t *testing.T) {
+	generated, err := os.ReadFile("../../server/hba/testdata/generated/1.1.0.conf")
+	must.OK(t, err)
+
+	for rules, want := range map[string]bool{"": false, string(generated): false, "hostssl all all all cert\n": true} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, certs.RulesFile)
+		if rules != "" {
+			must.OK(t, os.WriteFile(file, []byte(rules), 0o600))
+		}
+
+		var out strings.Builder
+		must.OK(t, makeCertificates(&config.Cert{Dir: dir, Days: 1}, &out))
+
+		after, _ := os.ReadFile(file) // A missing file is empty.
+		if strings.Contains(out.String(), "--hba-file") != want || string(after) != rules {
+			t.Errorf("the rules %q became %q, and the output is:\n%s", rules, after, &out)
 		}
 	}
 }

@@ -80,6 +80,7 @@ type Authenticator struct {
 	log      *slog.Logger
 	rules    atomic.Pointer[rules]
 	throttle *throttle
+	system   system
 	// This semaphore limits concurrent checks of plaintext passwords. Each check takes milliseconds of CPU time, so
 	// without a limit they could starve queries.
 	computing chan struct{}
@@ -91,6 +92,7 @@ func New(cfg Config) (*Authenticator, error) {
 		cfg:       cfg,
 		log:       cfg.Logger,
 		throttle:  newThrottle(),
+		system:    thisSystem(),
 		computing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	r := a.load()

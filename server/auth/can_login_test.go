@@ -34,3 +34,16 @@ func TestCanLogIn(t *testing.T) {
 		}
 	}
 }
+
+// TestCanLogInWithoutSocket checks the warning about a server whose only way in without a password is missing.
+func TestCanLogInWithoutSocket(t *testing.T) {
+	r := startInMemory(t, "", "", nil)
+	if !r.CanLogIn("empty", false) {
+		t.Error("the server's user cannot log in over loopback")
+	}
+
+	r.Authenticator.cfg.OnNetwork = true
+	if r.CanLogIn("empty", false) || !r.CanLogIn("empty", true) || !r.CanLogIn("joe", false) {
+		t.Error("with a network address, a role must need either the socket or a password")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
+	"fmt"
 	"net"
 	"runtime"
 
@@ -19,11 +20,18 @@ import (
 //     Root does need one, because a proxy or a port forwarder often runs as root, and connects for anyone.
 //   - Everyone else needs the role's password. From another machine, that takes TLS or Config.RequirePassword.
 
-// peerUser is loopback.Peer, and hidesOwners is true where a failure of it is normal. Tests imitate other systems.
-var (
-	peerUser    = loopback.Peer
-	hidesOwners = runtime.GOOS == "darwin"
-)
+// system identifies the OS users of this machine. Tests imitate other users and systems with it.
+type system struct {
+	self loopback.User // The server's OS user.
+	peer func(context.Context, net.Conn) (loopback.User, error)
+	// hidesOwners is true on macOS, where peer can fail for every TCP client. That build is only for development, so it
+	// trusts those clients.
+	hidesOwners bool
+}
+
+func thisSystem() system {
+	return system{self: loopback.Self(), peer: loopback.Peer, hidesOwners: runtime.GOOS == "darwin"}
+}
 
 // UsesDefaults reports whether the default rules decide who can log in from the server's machine.
 func (a *Authenticator) UsesDefaults() bool {
@@ -73,34 +81,41 @@ func (c *conversation) byDefault(ctx context.Context) error {
 	return err
 }
 
-var errEveryone = errors.New("every TCP connection needs a password")
-
 // exempt returns a nil error if a client on the server's machine needs no password. Otherwise it returns a sentence for
 // the client, and the reason for the audit log.
 func (c *conversation) exempt(ctx context.Context) (detail string, why error) {
-	conn := c.client.Conn.NetConn()
+	tcp := c.addr.IsValid()
 	switch {
-	case !c.addr.IsValid():
-		return "On the Unix socket, only root and the server's OS user need no password, and only in the server's container or network namespace.",
-			loopback.Trust(ctx, conn)
-	case c.cfg.RequirePassword:
-		return "The server was started with a password, so every TCP connection needs one.", errEveryone
-	case c.cfg.OnNetwork:
-		return "The server has a network address, so every TCP connection needs a password.", errEveryone
+	case tcp && c.cfg.RequirePassword:
+		return "The server was started with a password, so every TCP connection needs one.", errTCP
+	case tcp && c.cfg.OnNetwork:
+		return "The server has a network address, so every TCP connection needs a password.", errTCP
 	}
 
-	u, err := peerUser(ctx, conn)
+	conn := c.client.Conn.NetConn()
+	u, err := c.system.peer(ctx, conn)
 	switch {
-	case errors.Is(err, loopback.ErrHidden) && hidesOwners: // That build is only for development.
+	case tcp && errors.Is(err, loopback.ErrHidden) && c.system.hidesOwners:
 		return "", nil
 	case err != nil:
-		return "Over TCP, only the server's OS user needs no password, and the server cannot identify yours.", err
-	case u != loopback.Self():
-		return "Over TCP, only the server's OS user needs no password.", errors.New("the client's OS user is " + u.String())
+		return "The server cannot identify your OS user.", err
+	case tcp && u != c.system.self:
+		return "Over TCP, only the server's OS user needs no password.", otherUser(u)
+	case u != c.system.self && u != loopback.Root:
+		return "On the Unix socket, only root and the server's OS user need no password.", otherUser(u)
+	}
+
+	// Root in another container is not this machine's root.
+	if err := loopback.SameNetwork(conn); err != nil && !errors.Is(err, loopback.ErrUnknown) {
+		return "A client in another container or network namespace needs a password.", err
 	}
 
 	return "", nil
 }
+
+var errTCP = errors.New("every TCP connection needs a password")
+
+func otherUser(u loopback.User) error { return fmt.Errorf("the client's OS user has the UID %d", u) }
 
 // remote authenticates a client from another machine.
 func (c *conversation) remote(ctx context.Context) error {

@@ -14,8 +14,8 @@ import (
 	"seqd/server"
 )
 
-// TestLocal checks that Unix socket clients match only "local" rules, and that without rules they are accepted like
-// TCP clients.
+// TestLocal checks that Unix socket clients match only "local" rules, and that without rules the server's own
+// user needs no password.
 func TestLocal(t *testing.T) {
 	self := otheruser.Current(t)
 

@@ -75,7 +75,7 @@ func firstSteps(listen, host string) error {
   seqd cert %s
   seqd --listen %s --tls-cert ./seqd-tls/server.pem --tls-key ./seqd-tls/server.key%s
 
-To require a password without TLS, set the environment variable SEQD_PASSWORD or pass --password-file.
+To require a password without TLS, set the environment variable SEQD_PASSWORD or pass --password-file. To use your own rules, pass --hba-file.
 If you trust everyone on the network, you can instead pass --allow-unauthenticated`, listen, host, listen, names)
 }
 

@@ -174,3 +174,24 @@ func TestAllowUnauthenticated(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestCertificateAllowsNetwork checks that a network address needs no rules if the server offers TLS.
+func TestCertificateAllowsNetwork(t *testing.T) {
+	for listen, want := range map[string]bool{"localhost:1,[::1]:1": false, "127.0.0.1:1,192.0.2.1:1": true, "*:1": true} {
+		cli, _, err := parse(t, "--listen", listen, "--tls-cert", "c", "--tls-key", "k")
+		if err != nil || cli.Serve.OnNetwork() != want {
+			t.Errorf("%s: got the error %v, or OnNetwork is not %v", listen, err, want)
+		}
+	}
+}
+
+// TestRunPasswordNeedsTemporaryServer checks that a leftover variable opens no other server.
+func TestRunPasswordNeedsTemporaryServer(t *testing.T) {
+	t.Setenv(RunPasswordVariable, "p")
+	for flags, want := range map[string]string{"--ephemeral --parent-pid=7": "p", "--ephemeral": "", "--parent-pid=7": ""} {
+		cli, _, err := parse(t, strings.Fields(flags)...)
+		if err != nil || cli.Serve.RunPassword != want {
+			t.Errorf("%s: got the error %v, or the password is not %q", flags, err, want)
+		}
+	}
+}

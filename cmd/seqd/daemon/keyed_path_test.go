@@ -237,7 +237,8 @@ func (k hookedKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) {
 // connectHooked connects to a new server that has a hookedBackend.
 func connectHooked(t *testing.T, after func(d *session.Directory, owner uint64) error) *wireClient {
 	_, _, m := startMember(t)
-	cli, _, err := config.Parse([]string{"serve", "--ephemeral"}, io.Discard, io.Discard, func(int) {})
+	cli, _, err := config.Parse([]string{"serve", "--ephemeral", "--allow-unauthenticated"},
+		io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}
