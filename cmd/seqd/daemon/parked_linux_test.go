@@ -168,7 +168,8 @@ type parkedClient struct {
 // parkClient runs the statement three times, and parks the fourth. That statement has allocated the value 4.
 func parkClient(t *testing.T, sql string) *parkedClient {
 	_, _, m := startMember(t, "--prelog-max", "0")
-	cli, _, err := config.Parse([]string{"serve", "--ephemeral"}, io.Discard, io.Discard, func(int) {})
+	cli, _, err := config.Parse([]string{"serve", "--ephemeral", "--allow-unauthenticated"},
+		io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}
