@@ -71,8 +71,8 @@ func archiveLifecycle(s *site) {
 		s.follow(recoveryPage, "Emptying the nodes")
 		s.restoreArchive()
 
-		query := fmt.Sprintf(`sudo psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`,
-			restores)
+		query := fmt.Sprintf(
+			`sudo psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`, restores)
 		if got := s.output(db1, query); got != "t\n" {
 			t.Errorf("restore %d did not skip the margin: %s", restores, got)
 		}

@@ -83,9 +83,17 @@ func loginsAfterUpgrade(s *site) {
 	s.expect(db1, "sudo seqd health", "healthy: …\n")
 	s.expectRemoteLogins()
 
-	// A new machine gets a bundle that 1.1.0 has made.
 	s.output(db1, create)
 	old := s.output(db1, "cat "+bundleFile)
+
+	// A service with another group must still be able to read its settings after an upgrade.
+	db1.run(s.t, "sh", "-ec", `chown root:root $1; chmod 644 $1; cd /etc/systemd/system; mkdir seqd.service.d
+		printf '[Service]\nGroup=daemon\n' >seqd.service.d/override.conf
+		systemctl daemon-reload; systemctl reset-failed seqd`, "sh", settings)
+	s.enter(db1, upgrade)
+	s.expect(db1, "sudo seqd health", "healthy: …\n")
+
+	// A new machine gets the bundle that 1.1.0 has made.
 	s.provide(1)
 	db1 = s.nodes[0]
 	s.put(db1, "old.tar", []byte(old))

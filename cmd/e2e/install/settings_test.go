@@ -206,7 +206,9 @@ func chosenPermissions(s *system) {
 	s.keeps("--remove seqd")
 	s.keeps("--install /new.deb")
 
-	for _, choose := range []string{"chmod 664", "chgrp daemon", "chown daemon", "dpkg-statoverride --add root root 644"} {
+	for _, choose := range []string{
+		"chmod 664", "chgrp daemon", "chown daemon", "dpkg-statoverride --add root root 644",
+	} {
 		s.purge()
 		s.sh(dpkg + " --install /0.9.0.deb; " + choose + " " + settings)
 		s.keeps("--install /new.deb")

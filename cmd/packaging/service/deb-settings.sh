@@ -1,6 +1,7 @@
-# The arguments are a user, a group and a mode. A crash must not leave a partial file, which the next attempt would keep.
 template=/usr/share/seqd/seqd.yaml
+# The arguments are a user, a group and a mode, as dpkg-statoverride lists them.
 create_settings() {
+  # A crash must not leave a partial file, which the next attempt would keep.
   install -D -T -o "${1#\#}" -g "${2#\#}" -m "$3" $template $settings.dpkg-tmp
   sync $settings.dpkg-tmp
   mv -n -T $settings.dpkg-tmp $settings
