@@ -48,7 +48,7 @@ func TestFailedLookups(t *testing.T) {
 	}
 
 	nowhere := netip.MustParseAddrPort("127.0.0.1:1")
-	if _, known, err := socketOwner(addrPort(conn.LocalAddr()), nowhere); known || err == nil {
+	if _, known, err := socketOwner(addrPort(conn.LocalAddr()), nowhere, func() error { return nil }); known || err == nil {
 		t.Error("a socket that does not exist counts as listed, so the lookup of a hidden one would wait until it times out")
 	}
 }

@@ -113,4 +113,3 @@ func diagMessage(end, other netip.AddrPort) []byte {
 	b = binary.NativeEndian.AppendUint32(b, 0) // any interface
 	return binary.NativeEndian.AppendUint64(b, anyCookie)
 }
-

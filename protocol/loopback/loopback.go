@@ -96,6 +96,9 @@ const maxMisses = 3
 // Peer returns the OS user who owns the socket at the other end of conn. A server's socket has no owner until the
 // server accepts the connection. If this process is the client, Peer therefore waits until the server has accepted
 // or ctx is done.
+//
+// Some lookups must scan all of the system's connections, which takes milliseconds. Peer calls ctx.Done before it does
+// that, as it does before it waits, so that an event loop can move on. It never scans for a closed connection.
 func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
@@ -116,7 +119,15 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 		return 0, ErrRemote
 	}
 
-	return awaitOwner(ctx, socket, func() (User, bool, error) { return socketOwner(there, here) })
+	beforeScan := func() error {
+		if open, err := established(socket); err != nil || !open {
+			return ErrClosed
+		}
+		ctx.Done()
+		return nil
+	}
+
+	return awaitOwner(ctx, socket, func() (User, bool, error) { return socketOwner(there, here, beforeScan) })
 }
 
 // awaitOwner repeats the lookup of a TCP socket's other end until the result is certain.

@@ -10,7 +10,11 @@ import (
 
 // socketOwner returns the OS user who owns the TCP socket with the given local and remote addresses. Unless the
 // caller is root, macOS 27 lists only the calling process's sockets, and some earlier versions only the calling user's.
-func socketOwner(end, other netip.AddrPort) (User, bool, error) {
+func socketOwner(end, other netip.AddrPort, beforeScan func() error) (User, bool, error) {
+	if err := beforeScan(); err != nil {
+		return 0, false, err
+	}
+
 	list, err := unix.SysctlRaw("net.inet.tcp.pcblist_n")
 	if err != nil {
 		return 0, false, err

@@ -24,8 +24,8 @@ type socket struct {
 // A socket that is closed or not yet accepted belongs to no process, and the kernel reports root as its owner. If
 // the socket is closed or accepted during a lookup, the result may be inconsistent. socketOwner therefore looks the
 // socket up twice and requires identical results.
-func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
-	s, err := lookup(end, other)
+func socketOwner(end, other netip.AddrPort, beforeScan func() error) (u User, known bool, err error) {
+	s, err := lookup(end, other, beforeScan)
 	if err == nil && s == (socket{}) {
 		return 0, false, errNotListed
 	}
@@ -33,7 +33,7 @@ func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
 		return 0, false, err
 	}
 
-	again, err := lookup(end, other)
+	again, err := lookup(end, other, beforeScan)
 	if err != nil || again != s {
 		return 0, false, err
 	}
@@ -45,15 +45,17 @@ func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
 }
 
 // lookup returns the kernel's information about a socket, or the zero value if the socket does not exist.
-func lookup(end, other netip.AddrPort) (socket, error) {
-	s, err := lookupDiag(end, other)
-	if err != nil {
-		// Either the connection does not exist, or the kernel or a sandbox does not support sock_diag. Reading
-		// /proc is slower, because it lists all connections.
-		return lookupProc(end, other)
+func lookup(end, other netip.AddrPort, beforeScan func() error) (socket, error) {
+	if s, err := lookupDiag(end, other); err == nil {
+		return s, nil
 	}
 
-	return s, nil
+	// Either the connection does not exist, or the kernel or a sandbox does not support sock_diag.
+	if err := beforeScan(); err != nil {
+		return socket{}, err
+	}
+
+	return lookupProc(end, other)
 }
 
 // stateEstablished is TCP_ESTABLISHED: neither side has closed the connection.

@@ -9,6 +9,8 @@ import (
 )
 
 // socketOwner always fails, because looking up the owner of a socket is not supported on this platform.
-func socketOwner(_, _ netip.AddrPort) (User, bool, error) { return 0, false, errors.ErrUnsupported }
+func socketOwner(_, _ netip.AddrPort, _ func() error) (User, bool, error) {
+	return 0, false, errors.ErrUnsupported
+}
 
 func established(syscall.Conn) (bool, error) { return true, nil }
