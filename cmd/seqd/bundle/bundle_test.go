@@ -42,15 +42,7 @@ func content(path string) string {
 const ownRule = "hostssl all joe all cert\n"
 
 // generatedRules is the file that seqd cert of 1.x wrote.
-const generatedRules = `# Client authentication rules, in PostgreSQL's format. The first matching line applies.
-# To reload this file, run SELECT pg_reload_conf() or send SIGHUP to the server.
-#
-# TYPE    DATABASE  USER  ADDRESS       METHOD
-local     all       all                 trust
-host      all       all   127.0.0.1/32  trust
-host      all       all   ::1/128       trust
-hostssl   all       all   all           scram-sha-256
-`
+var generatedRules = content("../../../server/hba/testdata/generated/1.1.0.conf")
 
 // withRules returns a directory for certificates that has a rules file.
 func withRules(t *testing.T, rules string) string {
@@ -84,7 +76,7 @@ func TestUnsafeSettingsAreRejected(t *testing.T) {
 	for _, c := range []struct{ settings, want string }{
 		{"allow-unauthenticated: on\n", "anyone on the network"},
 		{"allow-unauthenticated: off\n", ""},
-		{"allow-unauthenticated: on\nlisten: 0.0.0.0:5433\n", ""},
+		{"allow-unauthenticated: on\nlisten: 0.0.0.0:5433\n", "anyone on the network"},
 		{"hba-file: RULES\n", "Remove hba-file"},
 	} {
 		useService(t, "")
@@ -97,6 +89,14 @@ func TestUnsafeSettingsAreRejected(t *testing.T) {
 			t.Errorf("%q: got %v, want %q", c.settings, err, c.want)
 		}
 	}
+}
+
+func TestRenewalAllowsUnauthenticated(t *testing.T) {
+	useService(t, "")
+	file := create(t, t.TempDir(), 1, "192.0.2.1")
+	must.OK(t, Install(file, io.Discard, io.Discard))
+	must.OK(t, os.WriteFile(config.ServiceFile, []byte(content(config.ServiceFile)+"allow-unauthenticated: on\n"), 0o644))
+	must.OK(t, Install(file, io.Discard, io.Discard))
 }
 
 // A tar file that ends between two members is valid, so this test cuts the bundle at every block.

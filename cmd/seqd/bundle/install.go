@@ -231,12 +231,13 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 			err, strings.TrimSpace(added))
 	}
 
-	return added, warnings, b.checkLogins(server, have["listen"] == "")
+	return added, warnings, b.checkLogins(server, added != "")
 }
 
-// checkLogins returns an error if the service would accept anyone at a new address, or would lack its rules.
-func (b *contents) checkLogins(server *config.Serve, addsAddress bool) error {
-	if server.AllowUnauthenticated && addsAddress {
+// checkLogins returns an error if the service would accept anyone despite the bundle's settings, or would lack its rules.
+// A renewal adds no settings, and is always possible.
+func (b *contents) checkLogins(server *config.Serve, addsSettings bool) error {
+	if server.AllowUnauthenticated && addsSettings {
 		return fmt.Errorf("%s has allow-unauthenticated, so anyone on the network could log in as a superuser with the bundle's settings; remove that setting",
 			config.ServiceFile)
 	}
