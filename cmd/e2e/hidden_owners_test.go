@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/tools/proc"
 )
 
 // hideOwners returns a command prefix under which seqd cannot look up the owner of a TCP socket, as on macOS 27. It
@@ -34,10 +36,29 @@ func TestTrialWithHiddenOwners(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 
 	p, _ := startTrial(t, t.TempDir(), hideOwners(t)...)
+	awaitLine(t, p, "cluster status")
+	shown := regexp.MustCompile(`PGPASSWORD=(\w+) psql -h 127.0.0.1 -p (\d+) `).FindStringSubmatch(p.Tail())
+	if shown == nil {
+		t.Fatalf("the trial shows no password:\n%s", p.Tail())
+	}
+
+	sqltest.Run(t, "host=127.0.0.1 user=postgres password="+shown[1]+" port="+shown[2], "CREATE SEQUENCE s")
 	must.OK(t, p.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
 	if strings.Contains(p.Tail(), "in a browser") {
 		t.Errorf("the trial recommends a console that refuses every browser:\n%s", p.Tail())
+	}
+}
+
+func TestBenchWithHiddenOwners(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.NeedsRoot)
+
+	line := append(hideOwners(t), seqdserver.BinaryForTest(t), "bench", "--rounds=1", "--duration=10ms", "--cache=1", "--clients=1")
+	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
+	cmd.Env = append(proc.Environment(), "TMPDIR="+t.TempDir())
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v:\n%s", err, out)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/seqd/config"
 	"seqd/protocol/phrase"
 	"seqd/server/certs"

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -48,12 +49,17 @@ func trial(c *config.Trial, stdout io.Writer) error {
 	}
 	defer os.RemoveAll(dir)
 
+	password := ""
+	if !identifiesOwnUser(ctx) {
+		password = rand.Text()
+	}
+
 	var nodes []*trialNode
 	defer func() { stopTrialNodes(nodes) }()
 
 	exited := make(chan int, trialNodes)
 	for i := range trialNodes {
-		n, err := startTrialNode(self, dir, c, i, out.At(logsink.Ordinary))
+		n, err := startTrialNode(self, dir, password, c, i, out.At(logsink.Ordinary))
 		if err != nil {
 			return err
 		}
@@ -76,17 +82,22 @@ func trial(c *config.Trial, stdout io.Writer) error {
 		}
 	}
 
-	fmt.Fprint(out, trialInstructions(ctx, self, c.Port, nodes[0].console))
+	fmt.Fprint(out, trialInstructions(ctx, self, password, c.Port, nodes[0].console))
 	<-ctx.Done()
 	return nil
 }
 
 // trialInstructions returns the text that explains how to connect. The port and the console belong to the first node.
-func trialInstructions(ctx context.Context, self string, port int, console string) string {
+func trialInstructions(ctx context.Context, self, password string, port int, console string) string {
+	psql := "psql"
+	if password != "" {
+		psql = "PGPASSWORD=" + password + " psql"
+	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%d nodes are ready; press Ctrl-C to stop them and delete their data.\n", trialNodes)
 	for i := range trialNodes {
-		fmt.Fprintf(&b, "  psql -h 127.0.0.1 -p %d -U postgres\n", port+i)
+		fmt.Fprintf(&b, "  %s -h 127.0.0.1 -p %d -U postgres\n", psql, port+i)
 	}
 
 	if console != "" && !ownerIsHidden(ctx, console) {
@@ -97,21 +108,44 @@ func trialInstructions(ctx context.Context, self string, port int, console strin
 	return b.String()
 }
 
+// identifiesOwnUser reports whether a server can tell that a TCP client runs as this user. Some sandboxes hide that.
+func identifiesOwnUser(ctx context.Context) bool {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return false
+	}
+	defer l.Close()
+
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			_, _ = io.Copy(io.Discard, conn) // Until the probe closes its end.
+			_ = conn.Close()
+		}
+	}()
+
+	return probeOwner(ctx, l.Addr().String()) == nil
+}
+
 // ownerIsHidden reports whether the system hides who owns the console's socket. The console then cannot identify a
 // browser either, and refuses it.
 func ownerIsHidden(ctx context.Context, console string) bool {
+	addr, _, _ := strings.Cut(strings.TrimPrefix(console, "http://"), "/")
+	return errors.Is(probeOwner(ctx, addr), loopback.ErrHidden)
+}
+
+// probeOwner connects to a local port, and returns an error if it cannot identify the server's OS user.
+func probeOwner(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 
-	addr, _, _ := strings.Cut(strings.TrimPrefix(console, "http://"), "/")
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return false
+		return err
 	}
 	defer conn.Close()
 
 	_, err = loopback.Peer(ctx, conn)
-	return errors.Is(err, loopback.ErrHidden)
+	return err
 }
 
 func trialPeerPort(port, i int) int { return port + 100 + i }
@@ -129,13 +163,16 @@ type trialNode struct {
 var consoleIn = regexp.MustCompile(`\bconsole"?[=:]"?(http://[^\s"]+)`)
 
 // startTrialNode starts the node with index i by running the program self. Its data directory is inside dir.
-func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*trialNode, error) {
+func startTrialNode(self, dir, password string, c *config.Trial, i int, out io.Writer) (*trialNode, error) {
 	name := fmt.Sprintf("node%d", i+1)
 	args := trialNodeArgs(c, i, name, filepath.Join(dir, name))
 
 	command := func(name string) *exec.Cmd {
 		cmd := exec.Command(self, append([]string{name}, args...)...)
 		cmd.Env = append(os.Environ(), "SEQD_ARCHIVE=") // The URL may contain a password.
+		if password != "" && name == "serve" {
+			cmd.Env = append(cmd.Env, config.TemporaryPasswordVariable+"="+password)
+		}
 		return cmd
 	}
 

@@ -10,7 +10,7 @@ func TestTrialInstructionsQuoteProgram(t *testing.T) {
 		"/usr/bin/seqd":     "  /usr/bin/seqd cluster status",
 		"/my projects/seqd": "  '/my projects/seqd' cluster status",
 	} {
-		if got := trialInstructions(t.Context(), self, 5433, ""); !strings.Contains(got, want) {
+		if got := trialInstructions(t.Context(), self, "", 5433, ""); !strings.Contains(got, want) {
 			t.Errorf("got %q, want it to contain %q", got, want)
 		}
 	}

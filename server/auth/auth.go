@@ -60,8 +60,8 @@ type Config struct {
 	RequirePassword bool
 	// OnNetwork is true if the server listens on an address other than loopback.
 	OnNetwork bool
-	// RunPassword, unless empty, is valid for every role when a local client needs a password under the default rules.
-	RunPassword string
+	// TemporaryPassword, unless empty, is valid for every role when a local client needs a password under the default rules.
+	TemporaryPassword string
 	// Hint tells a local client that the default rules have refused how to log in. The result must not depend on
 	// whether the client's role exists.
 	Hint func(context.Context, *server.Client) string

@@ -62,8 +62,8 @@ func (c *conversation) byDefault(ctx context.Context) error {
 	c.client.Conn.HandOff()
 	var err error
 	switch {
-	case c.cfg.RunPassword != "":
-		err = c.runPassword(ctx)
+	case c.cfg.TemporaryPassword != "":
+		err = c.temporaryPassword(ctx)
 	case c.cfg.Roles != nil && c.cfg.Roles.AnyPassword():
 		err = c.rolePassword(ctx)
 	default:
@@ -126,11 +126,11 @@ func (c *conversation) remote(ctx context.Context) error {
 	return c.rolePassword(ctx)
 }
 
-// runPassword accepts Config.RunPassword or the role's own password. It asks for clear text, because a SCRAM exchange
+// temporaryPassword accepts Config.TemporaryPassword or the role's own password. It asks for clear text, because a SCRAM exchange
 // can check only one password. The connection does not leave the machine.
-func (c *conversation) runPassword(ctx context.Context) error {
+func (c *conversation) temporaryPassword(ctx context.Context) error {
 	password, err := c.askCleartext()
-	if err != nil || subtle.ConstantTimeCompare([]byte(password), []byte(c.cfg.RunPassword)) == 1 {
+	if err != nil || subtle.ConstantTimeCompare([]byte(password), []byte(c.cfg.TemporaryPassword)) == 1 {
 		return err
 	}
 	return c.checkCleartext(ctx, c.verifier(), password)

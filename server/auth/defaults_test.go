@@ -231,9 +231,9 @@ func TestRefusalHidesRoles(t *testing.T) {
 	}
 }
 
-// TestRunPassword checks that the password of seqd run admits local clients as any role, and no others.
-func TestRunPassword(t *testing.T) {
-	r := startImitation(t, "", func(c *Config) { c.RunPassword = "random" })
+// TestTemporaryPassword checks that a temporary server's password admits local clients as any role, and no others.
+func TestTemporaryPassword(t *testing.T) {
+	r := startImitation(t, "", func(c *Config) { c.TemporaryPassword = "random" })
 	other := origin{ip: "127.0.0.1", user: stranger}
 	for _, c := range []struct {
 		origin

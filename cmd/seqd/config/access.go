@@ -18,9 +18,10 @@ type AccessFlags struct {
 	TLSClientCA          string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CAs that sign client certificates (PEM)."`
 }
 
-// RunPasswordVariable is the environment variable in which seqd run gives its server a password that is valid for every
-// role. Only a temporary server reads it.
-const RunPasswordVariable = "SEQD_RUN_PASSWORD"
+// TemporaryPasswordVariable is the environment variable in which a command gives its temporary server a random
+// password that is valid for every role. It admits the command's clients if they run as another OS user, or if a
+// sandbox hides their user. Only a server with --parent-pid reads it.
+const TemporaryPasswordVariable = "SEQD_TEMPORARY_PASSWORD"
 
 // OnNetwork reports whether the server listens for clients on an address other than loopback.
 func (s *Serve) OnNetwork() bool {

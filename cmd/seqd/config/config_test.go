@@ -185,12 +185,12 @@ func TestCertificateAllowsNetwork(t *testing.T) {
 	}
 }
 
-// TestRunPasswordNeedsTemporaryServer checks that a leftover variable opens no other server.
-func TestRunPasswordNeedsTemporaryServer(t *testing.T) {
-	t.Setenv(RunPasswordVariable, "p")
-	for flags, want := range map[string]string{"--ephemeral --parent-pid=7": "p", "--ephemeral": "", "--parent-pid=7": ""} {
+// TestTemporaryPasswordNeedsParent checks that a leftover variable opens no other server.
+func TestTemporaryPasswordNeedsParent(t *testing.T) {
+	t.Setenv(TemporaryPasswordVariable, "p")
+	for flags, want := range map[string]string{"--ephemeral": "", "--parent-pid=7": "p"} {
 		cli, _, err := parse(t, strings.Fields(flags)...)
-		if err != nil || cli.Serve.RunPassword != want {
+		if err != nil || cli.Serve.TemporaryPassword != want {
 			t.Errorf("%s: got the error %v, or the password is not %q", flags, err, want)
 		}
 	}

@@ -68,7 +68,7 @@ func warnings(ctx *kong.Context, f *file) []Warning {
 		meant = cmp.Or(own.variableOf[meant], variableOf(meant))
 		switch {
 		case own.variables[variable] || variable == PasswordVariable:
-		case variable == RunPasswordVariable && serving && server.RunPassword != "":
+		case variable == TemporaryPasswordVariable && serving && server.TemporaryPassword != "":
 		case own.variableOf[name] != "" && variable == variableOf(name): // sharedSettingWarnings covers this.
 		case all.variables[variable]:
 			if serving && !forAdministration(name, os.Getenv(variable)) {

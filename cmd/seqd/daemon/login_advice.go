@@ -85,19 +85,24 @@ func (a *access) operatorPsql() string {
 	return e.psql(e.host, role, database)
 }
 
-// loginHint implements auth.Config.Hint. It names only the role and the database that the client has asked for, so it
-// does not reveal which ones exist.
+// loginHint implements auth.Config.Hint. It never reads the catalog, so it cannot reveal which roles or databases
+// exist.
 func (a *access) loginHint(ctx context.Context, client *server.Client) string {
-	const lead = "Give the role a password, and use that. To log in without one, run this on the server's machine: "
+	const lead = "Use a role's password. To log in without one, for example to set it, run this on the server's machine: "
 	e := a.entrance
+	u, err := loopback.Peer(ctx, client.Conn.NetConn())
+
+	// psql's default for the database is the role's name, and for the role, the OS user's name. Such a role rarely exists.
 	role, database := client.Startup.User, client.Startup.Database
 	if database == role {
 		database = ""
 	}
+	if err == nil && role == u.String() && e.cfg.Superuser == "" {
+		role = e.cfg.SuperuserName()
+	}
 
-	u, err := loopback.Peer(ctx, client.Conn.NetConn())
 	switch {
-	case e.cfg.RunPassword != "":
+	case e.cfg.TemporaryPassword != "" && e.cfg.Ephemeral:
 		return "Use the password that seqd run has put in DATABASE_URL and PGPASSWORD. With sudo, pass -E to keep those variables."
 	case e.socketDir != "":
 		// Root's connection may be that of a proxy, whose client still needs sudo.

@@ -24,11 +24,11 @@ func ReadyAddress(line string) string {
 	return ""
 }
 
-// StartSeqd starts a seqd process, setting its environment variables to the result of Environment(). On Linux, the
-// child is killed if this process exits first. When the server is ready, the address on which it accepts clients is
-// sent on the returned channel.
-func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
-	cmd.Env = Environment()
+// StartSeqd starts a seqd process, with the variables of Environment() and the given ones. On Linux, the child is
+// killed if this process exits first. When the server is ready, the address on which it accepts clients is sent on the
+// returned channel.
+func StartSeqd(cmd *exec.Cmd, variables ...string) (p *Process, ready <-chan string, err error) {
+	cmd.Env = append(Environment(), variables...)
 	addr := make(chan string, 1)
 	p, err = Start(cmd, syscall.SIGKILL, func(line string) {
 		if address := ReadyAddress(line); address != "" {

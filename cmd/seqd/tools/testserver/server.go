@@ -48,7 +48,7 @@ func startServer(flags []string, password string, requested []string, out io.Wri
 		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") ||
 			strings.HasPrefix(entry, "NOTIFY_SOCKET=")
 	})
-	cmd.Env = append(cmd.Env, config.RunPasswordVariable+"="+password)
+	cmd.Env = append(cmd.Env, config.TemporaryPasswordVariable+"="+password)
 
 	cmd.Stdin = os.Stdin // for --init /dev/stdin
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -6,6 +6,7 @@ package spawn
 import (
 	"cmp"
 	"context"
+	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -20,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -33,9 +35,10 @@ type Options struct {
 
 // Servers is a running cluster of one or more nodes.
 type Servers struct {
-	options Options
-	dir     string
-	nodes   []*node
+	options  Options
+	dir      string
+	nodes    []*node
+	password string // needed only where a sandbox hides the OS user of a connection
 }
 
 type node struct {
@@ -56,7 +59,7 @@ func Start(ctx context.Context, o Options) (*Servers, error) {
 		return nil, err
 	}
 
-	s := &Servers{options: o, dir: dir}
+	s := &Servers{options: o, dir: dir, password: cryptorand.Text()}
 	for i := range o.Nodes {
 		n := &node{name: fmt.Sprintf("node%d", i+1)}
 		if n.sql, err = freePort(""); err == nil && o.Nodes > 1 {
@@ -159,7 +162,7 @@ func (s *Servers) start(ctx context.Context, n *node) error {
 	var ready <-chan string
 	var err error
 
-	n.process, ready, err = proc.StartSeqd(cmd)
+	n.process, ready, err = proc.StartSeqd(cmd, config.TemporaryPasswordVariable+"="+s.password)
 	if err != nil {
 		return err
 	}
@@ -180,7 +183,7 @@ func (s *Servers) start(ctx context.Context, n *node) error {
 func (s *Servers) DSNs() []string {
 	list := make([]string, len(s.nodes))
 	for i, n := range s.nodes {
-		list[i] = "postgres://postgres@" + n.sql + "/postgres?sslmode=disable"
+		list[i] = "postgres://postgres:" + s.password + "@" + n.sql + "/postgres?sslmode=disable"
 	}
 	return list
 }
