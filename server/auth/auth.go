@@ -18,6 +18,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"seqd/protocol/sqlstate"
 	"seqd/protocol/wire"
 	"seqd/server"
@@ -76,11 +78,12 @@ type Config struct {
 
 // Authenticator implements server.Authenticator by applying the rules in pg_hba.conf and pg_ident.conf.
 type Authenticator struct {
-	cfg      Config
-	log      *slog.Logger
-	rules    atomic.Pointer[rules]
-	throttle *throttle
-	system   system
+	cfg       Config
+	log       *slog.Logger
+	rules     atomic.Pointer[rules]
+	throttle  *throttle
+	system    system
+	abandoned *lru.Cache[abandonedLogin, struct{}]
 	// This semaphore limits concurrent checks of plaintext passwords. Each check takes milliseconds of CPU time, so
 	// without a limit they could starve queries.
 	computing chan struct{}
@@ -93,6 +96,7 @@ func New(cfg Config) (*Authenticator, error) {
 		log:       cfg.Logger,
 		throttle:  newThrottle(),
 		system:    thisSystem(),
+		abandoned: newAbandonedLogins(),
 		computing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	r := a.load()
@@ -257,7 +261,7 @@ func (c *conversation) failed(reason string) error {
 // record writes a refused login to the audit log. It ignores a client that disconnects when asked for a password,
 // because psql routinely does that before it prompts the user.
 func (c *conversation) record(err error) {
-	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || c.client.Displaced() {
+	if disconnected(err) || c.client.Displaced() {
 		return
 	}
 
@@ -292,6 +296,9 @@ func (c *conversation) record(err error) {
 		Actor:   audit.Actor{Role: c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host()},
 	})
 }
+
+// disconnected reports whether an error means that the client has closed the connection.
+func disconnected(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) }
 
 // member reports whether the user who is logging in is a member of the given role.
 func (c *conversation) member(role string) bool {

@@ -73,12 +73,23 @@ func (c *conversation) byDefault(ctx context.Context) error {
 		err = sqlstate.Fatalf(sqlstate.InvalidAuthorization, "this connection requires a password, but no role has one")
 	}
 
+	if disconnected(err) && !c.client.Displaced() {
+		c.logAbandoned(ctx, why)
+	}
+
 	e, ok := errors.AsType[*sqlstate.Error](err)
-	if ok && (e.Code == sqlstate.InvalidPassword || e.Code == sqlstate.InvalidAuthorization) && c.cfg.Hint != nil {
-		return e.WithDetail("%s", detail).WithHint("%s", c.cfg.Hint(ctx, c.client))
+	if ok && (e.Code == sqlstate.InvalidPassword || e.Code == sqlstate.InvalidAuthorization) {
+		return e.WithDetail("%s", detail).WithHint("%s", c.hint(ctx))
 	}
 
 	return err
+}
+
+func (c *conversation) hint(ctx context.Context) string {
+	if c.cfg.Hint == nil {
+		return ""
+	}
+	return c.cfg.Hint(ctx, c.client)
 }
 
 // exempt returns a nil error if a client on the server's machine needs no password. Otherwise it returns a sentence for

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/protocol/loopback"
@@ -193,16 +194,19 @@ func TestHiddenOwners(t *testing.T) {
 func TestReloadNoticesEdit(t *testing.T) {
 	generated := generatedRules(t, "1.1.0")
 	r := startImitation(t, generated, nil)
-	for _, c := range []struct{ rules, want string }{{generated + "# Mine.\n", "-"}, {generated, "P"}} {
+	for _, c := range []struct{ rules, want, log string }{
+		{generated + "# Mine.\n", "-", "the trust rules now apply"},
+		{generated, "P", "ignoring the trust rules"},
+	} {
 		r.logged()
 		r.write(c.rules)
 		if !r.Reload() {
 			t.Fatal(r.logged())
 		}
 
-		ignores := strings.Contains(r.logged(), "ignoring the trust rules")
-		if got := r.needs(origin{user: stranger}); got != c.want || ignores != (got == "P") {
-			t.Errorf("got %s, want %s; logged that it ignores rules: %v", got, c.want, ignores)
+		log := r.logged()
+		if got := r.needs(origin{user: stranger}); got != c.want || !strings.Contains(log, c.log) {
+			t.Errorf("got %s, want %s and %q in the log:\n%s", got, c.want, c.log, log)
 		}
 	}
 }
@@ -253,5 +257,25 @@ func TestTemporaryPassword(t *testing.T) {
 		if e := r.from(c.origin, attempt{user: c.role, password: c.password}); (e == nil) != c.in {
 			t.Errorf("%+v: got %v", c, e)
 		}
+	}
+}
+
+// TestAbandonedLoginIsLoggedOnce checks that the operator can find a client that has no password.
+func TestAbandonedLoginIsLoggedOnce(t *testing.T) {
+	r := startImitation(t, "", nil)
+	for _, user := range []loopback.User{stranger, stranger, stranger + 1} {
+		client, conn := socketPair(t)
+		frontend := pgproto3.NewFrontend(client, client)
+		frontend.Send(&pgproto3.StartupMessage{
+			ProtocolVersion: pgproto3.ProtocolVersion30,
+			Parameters:      map[string]string{"user": "joe"},
+		})
+		must.OK(t, errors.Join(frontend.Flush(), client.(*net.UnixConn).CloseWrite()))
+		r.ServeConn(connFrom{conn, origin{user: user}})
+		must.OK(t, client.Close())
+	}
+
+	if log := r.logged(); strings.Count(log, `hint="the hint"`) != 2 || strings.Contains(log, "login refused") {
+		t.Errorf("want one line for each OS user, got:\n%s", log)
 	}
 }

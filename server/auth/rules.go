@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"seqd/server/hba"
@@ -85,7 +86,12 @@ func (a *Authenticator) Reload() bool {
 		return false
 	}
 
-	a.rules.Store(r)
+	isTrust := func(rule hba.Rule) bool { return rule.Method == hba.Trust }
+	if a.rules.Swap(r).hba.Generated && !r.hba.Generated && slices.ContainsFunc(r.hba.Rules, isTrust) {
+		a.log.Warn("the trust rules now apply, because the file was edited", "file", a.cfg.HBAFile,
+			"hint", "they let every OS user log in as any role without a password; replace trust with scram-sha-256 or peer, and reload")
+	}
+
 	a.log.Info("authentication rules were reloaded", "file", a.cfg.HBAFile, "rules", len(r.hba.Rules))
 	return true
 }
