@@ -178,6 +178,15 @@ func (c *Conn) Warnings() []string {
 	return list
 }
 
+// LoginAdvice returns the text to append to an error with which a server has refused a login, or "". seqd says there
+// who needs a password, and how to log in.
+func LoginAdvice(err error) string {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(pg.Code, "28") && pg.Hint != "" {
+		return ". " + strings.TrimSpace(pg.Detail+" "+pg.Hint)
+	}
+	return ""
+}
+
 // connectError condenses a connection error to one line. If the server rejected the connection, the line contains
 // the server's message.
 func connectError(shown connstring.Shown, timeout time.Duration, err error) error {
@@ -187,10 +196,7 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 		if pg.Code == "57P03" && pg.Detail != "" { // cannot_connect_now; seqd's detail has the cause and the remedy.
 			text += ": " + strings.TrimSuffix(shown.Hide(pg.Detail), ".")
 		}
-		if strings.HasPrefix(pg.Code, "28") && pg.Hint != "" { // seqd says who needs a password, and how to log in.
-			text += ". " + shown.Hide(strings.TrimSpace(pg.Detail+" "+pg.Hint))
-		}
-		return errors.New(text)
+		return errors.New(text + shown.Hide(LoginAdvice(pg)))
 	}
 
 	text := shown.Hide(err.Error())

@@ -50,3 +50,19 @@ func TestInvisibleCharacterIsRejected(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestReadableRefusal checks that the line keeps the server's advice on how to log in.
+func TestReadableRefusal(t *testing.T) {
+	config, err := pgconn.ParseConfig("host=127.0.0.1 sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) {
+		return nil, &pgconn.PgError{Severity: "FATAL", Code: "28000", Message: "refused", Hint: "Use sudo."}
+	}
+	_, err = pgconn.ConnectConfig(t.Context(), config)
+	if got := readable(err, connstring.Shown{}).Error(); !strings.HasSuffix(got, "(SQLSTATE 28000). Use sudo.") {
+		t.Error(got)
+	}
+}
