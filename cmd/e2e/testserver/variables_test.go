@@ -1,19 +1,14 @@
 package testserver
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -121,38 +116,17 @@ func TestAddressesInFileAreRedirected(t *testing.T) {
 	}
 }
 
-// TestRemainingAddressPreventsTheRun also follows both hints of the error.
-func TestRemainingAddressPreventsTheRun(t *testing.T) {
+func TestURLsInFileWorkWithPsql(t *testing.T) {
 	t.Parallel()
 
-	other := seqdserver.ForTest(t, seqdserver.Options{})
-	sqltest.Connect(t, other.DSN()).Exec("CREATE SEQUENCE real")
-	config, err := pgconn.ParseConfig(other.DSN())
-	must.OK(t, err)
-
-	dotenv := fmt.Sprintf("APP_DB_HOST=127.0.0.1\nAPP_DB_PORT=%d\nAPP_DB_NAME=postgres\nAPP_DB_PASSWORD=secret\n",
-		config.Port)
-	script := environmentWins + "; " + pgserver.Program(t, "psql") +
-		` -XAt -h $APP_DB_HOST -p $APP_DB_PORT -d $APP_DB_NAME -c "SELECT to_regclass('real') IS NOT NULL"`
-	with := func(args ...string) result {
-		cmd := command(t, append([]string{"--"}, args...)...)
-		must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, ".env"), []byte(dotenv), 0o600))
-		return run(t, cmd)
+	p := project{
+		dotenv: "DATABASE_URL=postgresql://u:secret@127.0.0.1:1/live?schema=public\n" +
+			"SHADOW_URL=postgres://postgres@${PGHOST}:${PGPORT}/shadow-db?sslmode=disable",
+		script: `q "$DATABASE_URL" 'CREATE DATABASE "shadow-db"'; q "$SHADOW_URL" 'SELECT current_database()'`,
 	}
 
-	got := with("sh", "-c", script)
-	if got.status != 125 || got.stdout != "" || strings.Contains(got.stderr, "secret") ||
-		!strings.Contains(got.stderr, "seqd run -- env APP_DB_HOST=VALUE COMMAND") {
-		t.Errorf("got %+v", got)
-	}
-
-	if got := with("env", "APP_DB_HOST=127.0.0.1", "sh", "-c", script); got.status != 0 || got.stdout != "t\n" {
-		t.Errorf("on purpose: got %+v", got)
-	}
-
-	got = with("sh", "-c", `APP_DB_HOST=$PGHOST APP_DB_PORT=$PGPORT APP_DB_NAME=$PGDATABASE sh -c "$0"`, script)
-	if want := (result{stdout: "f\n"}); got != want {
-		t.Errorf("redirected: got %+v, want %+v", got, want)
+	if got, want := p.run(t), (result{stdout: "shadow-db\n"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

@@ -21,10 +21,12 @@ type address struct{ port, user, password, database string }
 // part returns the value for a variable whose name ends with the given word.
 func (a address) part(word string) string {
 	switch {
-	case slices.Contains(hostWords, word):
+	case slices.Contains(anyHostWords, word):
 		return host
 	case slices.Contains(userWords, word):
 		return a.user
+	case slices.Contains(passwordWords, word):
+		return a.password
 	case word == "PORT":
 		return a.port
 	}

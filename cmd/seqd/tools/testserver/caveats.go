@@ -94,10 +94,11 @@ func firstOf(items []string) string {
 
 // merged returns one variable for each of the databases that were redirected, if there are several. It omits those that
 // the command sets, and those such as DATABASE_URL that the tests replace by TEST_DATABASE_URL.
-func (s sources) merged(set overrides, command []string) (names []string) {
+func (s sources) merged(set overrides) (names []string) {
 	var databases []string
 	for _, v := range s.effective() {
-		if set[v.name] == "" || assigned(command, v.name) != "" || s.value("TEST_"+v.name) != "" {
+		isApart := s.command.mentions(v.name) != nil || s.command.removed[v.name] || s.followsServer(v)
+		if set[v.name] == "" || isApart || s.value("TEST_"+v.name) != "" {
 			continue
 		}
 

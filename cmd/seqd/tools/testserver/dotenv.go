@@ -35,28 +35,20 @@ var (
 // readDotenv returns each set of variables that an application in a directory may load, the most specific one last.
 // There is at least one set, which can be empty.
 //
-// An application may stop after any name in dotenvNames, so a later file must not hide an address in an earlier one.
-// The libraries also disagree about the syntax, so each list of files has a strict and a lenient reading.
-func readDotenv(dir string) ([][]variable, error) {
-	var strict, lenient []variable
-	var sets [][]variable
-	dirs := searchPath(dir)
-
-	for _, name := range dotenvNames {
-		for _, dir := range dirs {
-			path := filepath.Join(dir, name)
-			text, err := readText(path)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", path, err)
-			}
-
-			for line := range strings.SplitSeq(text, "\n") {
-				strict = append(strict, findVariables(strings.TrimSuffix(line, "\r"), path, true)...)
-			}
-			lenient = append(lenient, findVariables(toLineFeeds.Replace(text), path, false)...)
+// Like some of the libraries, it searches the parents for a file named .env, up to the root of the repository. No set
+// mixes directories, because a parent's files may belong to another application.
+func readDotenv(dir string) (sets [][]variable, err error) {
+	for {
+		own, hasMainFile, err := readDirectory(dir)
+		if err != nil {
+			return nil, err
 		}
 
-		sets = append(sets, lastOfEach(lenient), lastOfEach(strict))
+		sets = append(own, sets...)
+		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil || hasMainFile || filepath.Dir(dir) == dir {
+			break
+		}
+		dir = filepath.Dir(dir)
 	}
 
 	sets = slices.DeleteFunc(sets, func(set []variable) bool { return set == nil })
@@ -67,12 +59,29 @@ func readDotenv(dir string) ([][]variable, error) {
 	return slices.CompactFunc(sets, func(a, b []variable) bool { return reflect.DeepEqual(a, b) }), nil
 }
 
-// searchPath returns the directories from the root of the repository, or else of the file system, down to dir.
-func searchPath(dir string) []string {
-	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil || filepath.Dir(dir) == dir {
-		return []string{dir}
+// readDirectory returns the sets of one directory, and reports whether every library finds a variable in its .env.
+//
+// An application may stop after any name in dotenvNames, so a later file must not hide an address in an earlier one.
+// The libraries also disagree about the syntax, so each list of files has a strict and a lenient reading.
+func readDirectory(dir string) (sets [][]variable, hasMainFile bool, err error) {
+	var strict, lenient []variable
+	for _, name := range dotenvNames {
+		path := filepath.Join(dir, name)
+		text, err := readText(path)
+		if err != nil {
+			return nil, false, fmt.Errorf("%s: %w", path, err)
+		}
+
+		for line := range strings.SplitSeq(text, "\n") {
+			strict = append(strict, findVariables(strings.TrimSuffix(line, "\r"), path, true)...)
+		}
+		lenient = append(lenient, findVariables(toLineFeeds.Replace(text), path, false)...)
+
+		sets = append(sets, lastOfEach(lenient), lastOfEach(strict))
+		hasMainFile = hasMainFile || (name == ".env" && strict != nil)
 	}
-	return append(searchPath(filepath.Dir(dir)), dir)
+
+	return sets, hasMainFile, nil
 }
 
 // readText returns the text of a .env file, or "" if there is none.
@@ -111,7 +120,7 @@ func findVariables(text, path string, strict bool) (variables []variable) {
 		v := variable{name: m[2], value: unescape.Replace(m[4]) + strings.Join(m[5:10], ""), file: path}
 		if strict {
 			// A byte order mark remains inside a file that was joined from two.
-			if strings.Trim(indent+separator, " \t\ufeff") != "=" || v.hasOddName() || strings.Contains(text, "\r") {
+			if strings.Trim(indent+separator, " \t\ufeff") != "=" || isOddName(v.name) || strings.Contains(text, "\r") {
 				continue
 			}
 			v.value += attachedComment

@@ -95,7 +95,10 @@ func TestSeveralFiles(t *testing.T) {
 		{files{".env": url, ".env.test": "A="}, "A", ""},
 		{files{".env": url, ".env.local": "A=sqlite://"}, "A", ""},
 		{files{".env": "A=sqlite://", ".env.test.local": url}, "A", ""},
-		{files{".env": "MODE=test", "../.env": url}, "A", ""},
+		{files{".env.local": "MODE=test", "../.env": url}, "A", ""},
+		{files{".env": "DB_HOST=127.0.0.2", "../.env": "DB_CONNECTION=mysql"}, "DB_HOST", ""},
+		{files{".env.local": "DB_HOST=127.0.0.2", "../.env": "DB_PORT=3306"}, "DB_HOST DB_PORT", ""},
+		{files{".env": "POSTGRES_DB=a", ".env.local": "DB_PASSWORD=mysql"}, "POSTGRES_DB", ""},
 		{files{".env.test": "A=sqlite://", "../.env": url}, "A", ""},
 		{files{".env": own, ".env.testing": "DB_CONNECTION=sqlite"}, "DB_HOST DB_PORT", ""},
 		{files{".env": "DB_PORT=3306", ".env.testing": "DB_CONNECTION=pgsql"}, "DB_PORT", ""},
@@ -103,6 +106,8 @@ func TestSeveralFiles(t *testing.T) {
 
 		{files{".env": "A=mysql://127.0.0.2/live", "../.env": url}, "", ""},
 		{files{".env": mysql, "../.env": own}, "", ""},
+		{files{".env": "MODE=test", "../.env": unusual}, "", ""},
+		{files{".env": "MODE=test", "../.env": "NAME=M\xfcller"}, "", ""},
 		{files{".env": mysql, ".env.test": "DB_NAME=test"}, "", ""},
 		{files{".env.example": unusual, ".env.production": url, "../../.env": url}, "", ""},
 	} {
@@ -116,7 +121,7 @@ func TestValuesFromFiles(t *testing.T) {
 	set := newReadings(nil, filesWith(t, map[string]string{
 		".env":      `A=postgres://127.0.0.2/live?schema=a` + "\n" + `JSON="{\"db\": \"postgres://127.0.0.2/live\"}"`,
 		".env.test": "A=postgresql+asyncpg://127.0.0.2/test?schema=b",
-	})).overrides(temporary)
+	}), nil).overrides(temporary)
 
 	const place = "://me:PW@127.0.0.1:7/app"
 	if set["A"] != "postgresql+asyncpg"+place+"?schema=b" || set["JSON"] != `{"db": "postgres`+place+`"}` {
@@ -146,19 +151,19 @@ func strictOf(files [][]variable) []variable { return files[len(files)-1] }
 
 // redirect returns the names of the variables in the files that seqd run sets, and of those that prevent the run.
 func redirect(files [][]variable) (redirected, refused string) {
-	all := newReadings(nil, files)
+	all := newReadings(nil, files, nil)
 	set := all.overrides(temporary)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(name string) bool {
 		return !has(slices.Concat(files...), name)
 	})
 
-	return strings.Join(names, " "), firstWords(all.remaining(set, nil))
+	return strings.Join(names, " "), namesOf(all.remaining(set))
 }
 
-func firstWords(messages []string) string {
+func namesOf(problems []problem) string {
 	var words []string
-	for _, message := range messages {
-		words = append(words, strings.Fields(message)[0])
+	for _, p := range problems {
+		words = append(words, p.name)
 	}
 	return strings.Join(words, " ")
 }

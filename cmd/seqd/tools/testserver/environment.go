@@ -29,6 +29,23 @@ func (all readings) overrides(to target) overrides {
 	for _, s := range all {
 		maps.Copy(set, s.overrides(to))
 	}
+
+	// A password is often in another file than the rest of its address.
+	whole := sources{inherited: all[0].inherited}
+	for _, s := range all {
+		whole.dotenv = append(whole.dotenv, s.dotenv...)
+	}
+
+	for _, s := range all {
+		for _, prefix := range s.prefixes() {
+			whole.setPassword(set, prefix, to.password)
+		}
+	}
+
+	for _, s := range slices.Backward(all) {
+		s.expandParts(set)
+	}
+
 	return set
 }
 
@@ -40,8 +57,16 @@ func (s sources) overrides(to target) overrides {
 	s.redirectParts(set, to)
 
 	// Rule 3. A reference can expand to a host or an sslmode, so the result is redirected again.
-	for _, name := range templates {
-		set[name], _ = to.redirect(s.expand(set[name], set))
+	for _, v := range templates {
+		at := to.address
+		if s.followsServer(v) {
+			at.database = v.databases[0]
+			if m := loginUser.FindStringSubmatch(s.expand(v.value, set)); m != nil {
+				at.user = m[1] + m[2]
+			}
+		}
+
+		set[v.name], _ = at.redirect(s.expand(set[v.name], set))
 	}
 
 	return set
@@ -56,28 +81,41 @@ func (set overrides) add(name, value string) {
 
 // redirectAddresses redirects the URLs and connection strings (rule 1). It returns the variables whose references must
 // be expanded. An inherited URL has some after a .env file was exported without a shell.
-func (s sources) redirectAddresses(set overrides, to target) (names []string) {
+func (s sources) redirectAddresses(set overrides, to target) (templates []variable) {
 	for _, v := range s.effective() {
-		if !v.isAddress() || v.isLibpq() || s.followsServer(v) {
+		// A file has the dialect of one framework, such as Prisma's ?schema=public, which psql would reject.
+		isStandard := v.name == "DATABASE_URL" && v.file != "" && !v.isIncomplete()
+		if !v.isAddress() || v.isLibpq() || isStandard {
 			continue
 		}
 
 		set[v.name], _ = to.redirect(simplifyReferences(v.value))
 		if v.file != "" || (wholeURL.MatchString(set[v.name]) && strings.Contains(set[v.name], "${")) {
-			names = append(names, v.name)
+			templates = append(templates, v)
 		}
 	}
 
-	return names
+	return templates
 }
 
-// libpqURL matches a URL that takes its server from libpq's variables.
-var libpqURL = regexp.MustCompile(
-	`^` + urlScheme + `([^/@]*@)?(\$PGHOST|\$\{PGHOST\}|localhost|127\.0\.0\.1):(\$PGPORT|\$\{PGPORT\})/\w+$`)
+var (
+	// loginUser matches the user in a URL, or else in a connection string.
+	loginUser = regexp.MustCompile(`(?i)://([\w.-]+)(?::[^@/]*)?@|\buser(?:name| id)?=([\w.-]+)`)
+	// serverQuery matches a parameter of a URL that overrides its host or its port.
+	serverQuery = regexp.MustCompile(`(?i)[?&](host(addr)?|port|service)=[^$]`)
+)
 
-// followsServer reports whether a URL in a file already names a database of the temporary server.
+// followsServer reports whether an address in a file already names a database of the temporary server, because it takes
+// its port from a redirected variable of the environment. It then keeps its database and its user.
 func (s sources) followsServer(v variable) bool {
-	return v.file != "" && libpqURL.MatchString(v.value) && !has(s.dotenv, "PGHOST") && !has(s.dotenv, "PGPORT")
+	if v.file == "" || len(v.databases) != 1 || v.isIncomplete() || serverQuery.MatchString(v.value) {
+		return false
+	}
+
+	return slices.ContainsFunc(reference.FindAllStringSubmatch(v.value, -1), func(m []string) bool {
+		port := variable{name: m[1] + m[3], value: m[0]}
+		return is("PORT")(port) && (s.inherits(port.name) || (port.name == "PGPORT" && !has(s.dotenv, port.name)))
+	})
 }
 
 // setStandard sets DATABASE_URL and libpq's variables (rule 1).
@@ -122,16 +160,48 @@ func (s sources) redirectParts(set overrides, to target) {
 			}
 		}
 
-		set.add(prefix+"PASSWORD", to.password)
-		for _, word := range []string{"PASS", "PASSWD", "PWD"} {
-			if has(s.all(), prefix+word) {
-				set.add(prefix+word, to.password)
-			}
-		}
-
 		if has(s.all(), prefix+"SSLMODE") {
 			set.add(prefix+"SSLMODE", "disable")
 		}
+	}
+}
+
+// setPassword sets the password of an address in parts (rule 3).
+func (s sources) setPassword(set overrides, prefix, password string) {
+	if s.configuresContainer(prefix) { // A new volume would keep a password that nobody knows after the run.
+		return
+	}
+
+	isGuess := !slices.ContainsFunc(s.all(), hasPrefix(prefix)) // Its password can belong to another product.
+	for _, word := range passwordWords {
+		exists := has(s.all(), prefix+word)
+		isMissing := word == "PASSWORD" && !exists && !has(s.all(), prefix+"PASSWORD_FILE")
+		if isMissing || (exists && !isGuess) {
+			set.add(prefix+word, password)
+		}
+	}
+}
+
+// configuresContainer reports whether the variables with a prefix seem to be those of the postgres image.
+func (s sources) configuresContainer(prefix string) bool {
+	return prefix == "POSTGRES_" && !s.defines(variable{name: "POSTGRES_PORT"}, hostWords...)
+}
+
+// expandParts sets the parts with unusual names that refer to a redirected address, as APP_DB_PORT=${DB_PORT} does
+// (rule 3). Some libraries would take the value of such a reference from the file.
+func (s sources) expandParts(set overrides) {
+	for _, v := range s.effective() {
+		if v.sibling("PORT") == "" || !s.borrowsPort(v.value, set) {
+			continue
+		}
+
+		for _, word := range addressWords {
+			name := v.sibling(word)
+			if value := s.expand(s.value(name), set); value != "" && value != s.expand(s.value(name), nil) {
+				set.add(name, value)
+			}
+		}
+		set.add(v.name, s.expand(v.value, set))
 	}
 }
 
@@ -140,7 +210,8 @@ func (s sources) redirectParts(set overrides, to target) {
 func (s sources) prefixes() (prefixes []string) {
 	isOther := func(prefix string) bool {
 		isInherited := slices.ContainsFunc(s.inherited, hasPrefix(prefix))
-		return s.hasOtherProduct(prefix) && (!isInherited || sources{inherited: s.inherited}.hasOtherProduct(prefix))
+		withoutFiles := sources{inherited: s.inherited, command: s.command}
+		return s.hasOtherProduct(prefix) && (!isInherited || withoutFiles.hasOtherProduct(prefix))
 	}
 
 	parts := slices.DeleteFunc(s.all(), func(v variable) bool {
@@ -157,7 +228,8 @@ func (s sources) prefixes() (prefixes []string) {
 		prefixes = append(prefixes, commonPrefixes...)
 	}
 
-	return slices.DeleteFunc(prefixes, isOther)
+	slices.Sort(prefixes)
+	return slices.DeleteFunc(slices.Compact(prefixes), isOther)
 }
 
 // hasPartialAddress reports whether the default database must be renamed (rule 4). An application that puts its address
@@ -174,10 +246,10 @@ func (s sources) hasPartialAddress() bool {
 
 // environment returns the command's environment. It lacks libpq's inherited variables, which could choose another
 // server or prevent the login.
-func (s sources) environment(set overrides) (list []string) {
-	for _, v := range s.inherited {
-		if set[v.name] == "" && !v.isLibpq() {
-			list = append(list, v.name+"="+v.value)
+func (set overrides) environment(inherited []string) (list []string) {
+	for _, entry := range inherited {
+		if name, _, _ := strings.Cut(entry, "="); set[name] == "" && !connectionVariable.MatchString(name) {
+			list = append(list, entry)
 		}
 	}
 

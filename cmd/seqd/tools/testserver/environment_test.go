@@ -13,7 +13,25 @@ import (
 // temporary is the server to which the tests redirect.
 var temporary = target{address: address{port: "7", user: "me", password: "PW", database: "app"}, serviceFile: "file"}
 
-func environmentFor(s sources, to target) []string { return s.environment(s.overrides(to)) }
+func environmentFor(s sources, to target) []string {
+	var inherited []string
+	for _, v := range s.inherited {
+		inherited = append(inherited, v.name+"="+v.value)
+	}
+	return readings{s}.overrides(to).environment(inherited)
+}
+
+// withCommand returns the readings for a command line. The text after "-c " is one argument.
+func withCommand(s sources, line string) readings {
+	before, script, hasScript := strings.Cut(line, " -c ")
+	words := strings.Fields(before)
+	if hasScript {
+		words = append(words, "-c", script)
+	}
+
+	s.command = newInvocation(words)
+	return readings{s}
+}
 
 func TestEnvironment(t *testing.T) {
 	const (
@@ -171,8 +189,20 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"", "DB_HOST=mysql DB_PORT=5432", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
 		{"DB_HOST=127.0.0.2", "DB_CONNECTION=sqlite", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
 		{"", "URL=postgres://127.0.0.2/other?schema=a", "URL", "postgres://me:PW@127.0.0.1:7/app?schema=a"},
-		{"", "DATABASE_URL=postgresql+asyncpg://127.0.0.2/other", "DATABASE_URL",
-			"postgresql+asyncpg://me:PW@127.0.0.1:7/app"},
+		{"", "DATABASE_URL=postgres://127.0.0.2/other?schema=a", "DATABASE_URL", "postgresql://me:PW@127.0.0.1:7/app"},
+		{"URL=", "URL=postgres://127.0.0.2/other", "URL", "postgres://me:PW@127.0.0.1:7/app"},
+		{"", "DB_URL=sqlite:// DB_PORT=1", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"DB_HOST=", "", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"", "DB_CONNECTION=sqlite DB_PORT=5432", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"DB_DRIVER=pg", "DB_CONNECTION=sqlite DB_PORT=1", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"", "DB_CONNECTION=sqlite TEST_DB_PORT=1", "TEST_DB_HOST TEST_DB_PORT DB_PORT", "127.0.0.1 7 -"},
+		{"", "DB_HOST=127.0.0.2 DB_PORT=1 DB_NAME=live A_DB_HOST=${DB_HOST} A_DB_PORT=${DB_PORT} A_DB_NAME=$DB_NAME",
+			"A_DB_HOST A_DB_PORT A_DB_NAME", "127.0.0.1 7 app"},
+		{"", "DB_HOST=127.0.0.2 DB_PORT=1 A_DB_ADDR=$DB_HOST:$DB_PORT", "A_DB_ADDR", "127.0.0.1:7"},
+
+		{"", "POSTGRES_DB=a POSTGRES_PASSWORD=x DB_PASSWORD=x", "POSTGRES_PASSWORD DB_PASSWORD POSTGRES_PORT", "- - 7"},
+		{"", "POSTGRES_HOST=127.0.0.2 POSTGRES_PASSWORD=x", "POSTGRES_PASSWORD", "PW"},
+		{"DB_HOST=127.0.0.2 DB_PASSWORD_FILE=f", "", "DB_PASSWORD DB_PASSWORD_FILE", "- f"},
 		{"", "S=postgres URL=${S}://127.0.0.2/other", "S URL", "- postgres://me:PW@127.0.0.1:7/app"},
 		{"", "A=postgres://127.0.0.2 URL=${A}/other", "URL", "postgres://me:PW@127.0.0.1:7/app"},
 		{"", "URL=${DATABASE_URL:-postgres://127.0.0.2/live}", "URL", "postgres://me:PW@127.0.0.1:7/app"},
@@ -180,7 +210,11 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"", "URL=jdbc:postgresql:live", "URL", "jdbc:postgresql://127.0.0.1:7/app?user=me&password=PW"},
 
 		{"URL=sqlite://", "URL=postgres://127.0.0.2/other", "URL", "sqlite://"},
-		{"", "URL=postgres://$PGHOST:${PGPORT}/shadow", "URL", "-"},
+		{"", "URL=postgres://$PGHOST:${PGPORT}/shadow", "URL", "postgres://me:PW@127.0.0.1:7/shadow"},
+		{"", "URL=postgres://u@$PGHOST:$PGPORT/a-b?sslmode=disable", "URL",
+			"postgres://u:PW@127.0.0.1:7/a-b?sslmode=disable"},
+		{"DB_PORT=1", "URL=postgres://localhost:$DB_PORT/shadow", "URL", "postgres://me:PW@127.0.0.1:7/shadow"},
+		{"", "URL=postgres://$PGHOST:$PGPORT/live?port=1", "URL", "postgres://me:PW@127.0.0.1:7/app"},
 		{"DB_PORT=3306", "", "DB_HOST DB_PORT DB_NAME DB_USER", "- 3306 - -"},
 		{"POSTGRES_USER=u", "DB_HOST=127.0.0.2 DB_PORT=3306 DB_NAME=other",
 			"DB_HOST DB_PORT DB_NAME DB_USER", untouched},
@@ -208,13 +242,17 @@ func TestOtherVariablesInFilesAreLeftAlone(t *testing.T) {
 		"DB_URI=mongodb://127.0.0.2 DB_NAME=live",
 		"DB_NAME=app.sqlite3",
 		"DB_DATABASE=:memory:",
+		"DB_CONNECTION=sqlite DB_PORT=5432 DB_DATABASE=:memory:",
+		"VECTOR_DB_HOST=localhost VECTOR_DB_PORT=6333 VECTOR_DB_NAME=docs",
+		"NEO4J_DB_HOST=localhost NEO4J_DB_NAME=neo4j GRAPH_DB_PORT=7687 GRAPH_DB_NAME=neo4j",
+		"POSTGRES_HOST_PORT=127.0.0.1:5432",
 		"CACHE_DB_HOST=127.0.0.2 CACHE_DB_PORT=6379 CACHE_DB_NAME=0",
 	} {
 		s := sourcesOf("", dotenv)
 		if got := environmentFor(s, temporary); !slices.Equal(got, always) {
 			t.Errorf("%s: got %q", dotenv, got)
 		}
-		if got := (readings{s}).remaining(s.overrides(temporary), nil); got != nil {
+		if got := (readings{s}).remaining(s.overrides(temporary)); got != nil {
 			t.Errorf("%s: got %q", dotenv, got)
 		}
 	}
@@ -279,6 +317,7 @@ func TestRemaining(t *testing.T) {
 	const url = "=postgres://u:secret@127.0.0.2:5432/live "
 	const complete = "DB_HOST=127.0.0.2 DB_PORT=5432 DB_NAME=live DB_PASSWORD=secret "
 	const unusual = "APP_DB_HOST=127.0.0.2 APP_DB_PORT=5432 APP_DB_NAME=live APP_DB_PASSWORD=secret "
+	const both = `APP_DB_HOST="$PGHOST" APP_DB_PORT=$PGPORT`
 
 	for _, c := range []struct{ environment, dotenv, command, want string }{
 		{"", "a.b" + url + "c-d" + url, "pytest --a.b=1 aa.b=1", "a.b c-d"},
@@ -292,24 +331,72 @@ func TestRemaining(t *testing.T) {
 		{"", "RDS_HOSTNAME=127.0.0.2 RDS_PORT=5432", "", "RDS_HOSTNAME"},
 		{"", "DB_HOST_TEST=127.0.0.2 DB_PORT_TEST=5432", "", "DB_HOST_TEST"},
 		{"", "db_host=127.0.0.2 db_port=5432", "", "db_host"},
+		{"APP_DB_HOST=", unusual, "", "APP_DB_HOST"},
+		{"", complete + "DB_PORT_TEST=1 DB_NAME_TEST=live", "", "DB_PORT_TEST"},
+
+		{"", unusual, "sh -c " + both + " migrate && pytest", "APP_DB_HOST"},
+		{"", unusual, "sh -c " + both + "; pytest", "APP_DB_HOST"},
+		{"", unusual, "sh -c migrate; export " + both + "; pytest", "APP_DB_HOST"},
+		{"", unusual, "sh -c (export " + both + "; migrate); pytest", "APP_DB_HOST"},
+		{"", unusual, "sh -c export " + both + " | pytest", "APP_DB_HOST"},
+		{"", unusual, "sh -c export APP_DB_HOST=$MISSING; pytest", "APP_DB_HOST"},
+		{"", unusual, "sh -c echo " + both, "APP_DB_HOST"},
+		{"", unusual, "env APP_DB_HOST= APP_DB_PORT= pytest", "APP_DB_HOST"},
+		{"", "a.b" + url, "env a.b=x sh -c pytest", "a.b"},
+		{"", "a.b" + url, "env a.b=x npm test", "a.b"},
+		{"", "a.b" + url, "sh -c a.b=x pytest", "a.b"},
+
+		{"", "A" + url, "sh -c set -a; . ./.env; pytest", "A"},
+		{"A=x", "A" + url, "bash -c if [ -f .env ]; then source '.env'; fi; pytest", "A"},
+		{"", complete, "sh -c export $(grep -v '^#' .env | xargs) && pytest", "DB_HOST DB_PORT"},
+		{"", "A" + url + "B" + url, "sh -c env -i B=$B pytest", "A"},
+		{"", "PGHOST=localhost PGPORT=5432", "sh -c . ./.env; pytest", "PGPORT"},
+		{"", unusual, "sh -c export " + both + "; . ./.env; pytest", "APP_DB_HOST"},
+		{"", "DB_PORT=1 A=postgres://localhost:$DB_PORT/a", "sh -c . ./.env; pytest", "DB_PORT A"},
+
+		{"", unusual, "sh -c export " + both + "; migrate && pytest", ""},
+		{"", unusual, "bash -e -c set -u\ncd app && export " + both + " # comment\n\nmigrate; pytest", ""},
+		{"", unusual, "sh -c " + both + " pytest -k 'a; b' 2>&1;", ""},
+		{"", unusual, "sh -c timeout 9 make test " + both, ""},
+		{"", unusual, "sh -c . ./.env; export " + both + "; pytest", ""},
+		{"", unusual, "env -u APP_DB_HOST pytest", ""},
+		{"", "a.b" + url, "sh -c env a.b=$DATABASE_URL pytest", ""},
+		{"", "A" + url, "sh -c . .env/bin/activate; . ./.env.test; export F=.env; node --env-file .env .", ""},
+		{"", "POSTGRES_PORT=5432 POSTGRES_DB=live A=postgres://$PGHOST:$PGPORT/a", "sh -c . ./.env; pytest", ""},
+		{"", "DB_HOST=${DB_HOST:-localhost} DB_PORT=${DB_PORT:-5432}", "sh -c . ./.env; pytest", ""},
+		{"", complete + "DB_PORT_FORWARD=1 DB_NAME_TEST=test", "", ""},
 
 		{"", "DATABASE_URL" + url + "DIRECT_URL" + url + complete, "", ""},
 		{"", "a.b" + url, "env a.b" + url + "pytest", ""},
 		{"", unusual, "env APP_DB_HOST=127.0.0.2 pytest", ""},
 		{"", unusual, "sh -c APP_DB_HOST=$PGHOST APP_DB_PORT=$PGPORT", ""},
-		{"", unusual + "APP_DB_HOST=${H:-localhost}", "APP_DB_PORT=$PGPORT pytest", ""},
+		{"", unusual + "APP_DB_HOST=${H:-localhost}", "sh -c APP_DB_PORT=$PGPORT pytest", ""},
 		{"", unusual + "APP_DB_PORT=${PGPORT}", "", ""},
 		{"", unusual + "APP_DB_PORT=3306", "", ""},
-		{"", unusual + "APP_DB_CONNECTION=sqlite", "", ""},
+		{"", unusual + "APP_DB_PORT=1 APP_DB_CONNECTION=sqlite", "", ""},
 		{"", "DB_ADDR=localhost DB_PORT=5432 DB_NAME=live", "", ""},
 		{"", "PGHOST=127.0.0.2 PGPORT=5432 PGDATABASE=live", "", ""},
 		{"", "POSTGRES_PORT=5432 POSTGRES_DB=live FORWARD_DB_PORT=5432 VECTOR_DB_HOST=127.0.0.2", "", ""},
 		{"", "MONGO_DB_HOST=127.0.0.2 MONGO_DB_NAME=live", "", ""},
 	} {
-		all := readings{sourcesOf(c.environment, c.dotenv)}
-		problems := all.remaining(all.overrides(temporary), strings.Fields(c.command))
-		if firstWords(problems) != c.want || strings.Contains(strings.Join(problems, ""), "secret") {
+		all := withCommand(sourcesOf(c.environment, c.dotenv), c.command)
+		problems := all.remaining(all.overrides(temporary))
+		if namesOf(problems) != c.want || strings.Contains(describe(problems), "secret") {
 			t.Errorf("%+v: got %q", c, problems)
+		}
+	}
+}
+
+func TestCommandChoosesDriver(t *testing.T) {
+	for _, c := range []struct{ driver, command, want string }{
+		{"sqlite", "env DB_CONNECTION=pgsql pytest", "7"},
+		{"sqlite", "sh -c lint && DB_CONNECTION=pgsql pytest", "7"},
+		{"pgsql", "sh -c DB_CONNECTION=sqlite lint && pytest", "7"},
+		{"pgsql", "env DB_CONNECTION=sqlite pytest", ""},
+	} {
+		all := withCommand(sourcesOf("", "DB_PORT=1 DB_CONNECTION="+c.driver), c.command)
+		if got := all.overrides(temporary)["DB_PORT"]; got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }
@@ -321,6 +408,7 @@ func TestMovedHost(t *testing.T) {
 	}{
 		{"DB_HOST=127.0.0.2 PGPORT=5432", "", "", true, true},
 		{"", "DB_HOST=localhost DB_NAME=live", "", true, true},
+		{"", "DB_HOST=127.0.0.2 DB_NAME=live POSTGRES_PORT=1", "", true, true},
 
 		{"DB_HOST=127.0.0.2", "", "", false, false},
 		{"DB_HOST=127.0.0.2 DB_PORT=5432", "", "", true, false},
@@ -329,11 +417,11 @@ func TestMovedHost(t *testing.T) {
 		{"DB_HOST=localhost PGHOST=127.0.0.2", "DB_NAME=live", "", true, false},
 		{"DB_PORT=5432", "DB_HOST=localhost DB_NAME=live", "", true, false},
 	} {
-		all := readings{sourcesOf(c.environment, c.dotenv)}
+		all := withCommand(sourcesOf(c.environment, c.dotenv), c.command)
 		to := temporary
 		to.hasOwnDatabase = c.hasOwnDatabase
 
-		if got := all.remaining(all.overrides(to), strings.Fields(c.command)); (got != nil) != c.want {
+		if got := all.remaining(all.overrides(to)); (got != nil) != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}
@@ -377,7 +465,8 @@ func TestMerged(t *testing.T) {
 		"A=postgres:///app DB_NAME=other DB_PORT=3306":              "",
 	} {
 		for _, s := range []sources{sourcesOf(variables, ""), sourcesOf("", variables)} {
-			if got := strings.Join(s.merged(s.overrides(temporary), []string{"env", "CHOSEN=x"}), " "); got != want {
+			s = withCommand(s, "sh -c createdb shadow && CHOSEN=x pytest")[0]
+			if got := strings.Join(s.merged(s.overrides(temporary)), " "); got != want {
 				t.Errorf("%s: got %q, want %q", variables, got, want)
 			}
 		}

@@ -11,8 +11,10 @@ import (
 
 var (
 	// otherService matches the names of variables for other products, and otherPort the ports of other databases.
-	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS|SQLITE|ORACLE|CLICKHOUSE`)
-	otherPort    = regexp.MustCompile(`(^|:)(330[67]|1433|1521|27017|6379)$`)
+	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS|SQLITE|ORACLE|CLICKHOUSE|` +
+		`NEO4J|QDRANT|MILVUS|WEAVIATE|CHROMA_?DB|CASSANDRA|SCYLLA|(ELASTIC|OPEN)SEARCH|ARANGO|SURREAL|RETHINK|SNOWFLAKE`)
+	otherPort = regexp.MustCompile(
+		`(^|:)(330[67]|1433|1521|27017|6379|633[34]|7474|7687|9042|8086|5984|8123|9200|19530|8529|28015)$`)
 	// otherName matches the products whose connection strings resemble those of Npgsql.
 	otherName = regexp.MustCompile(`(?i)mysql|mariadb|mssql|sqlserver|redis(\b|_)`)
 	// otherDriver matches the value of a variable such as DB_CONNECTION or DB_ENGINE.
@@ -58,31 +60,59 @@ func isOtherProduct(v variable, expanded string) bool {
 }
 
 // hasOtherProduct reports whether the variables with a prefix hold the address of another product. The driver decides,
-// or else the port, or else the host and the database.
+// or else the port, or else the host and the database. Port 5432 outweighs a driver that is only in a file.
 func (s sources) hasOtherProduct(prefix string) bool {
-	first := func(words ...string) string {
-		for _, prefix := range []string{prefix, strings.ReplaceAll(prefix, "TEST_", "")} {
-			for _, word := range words {
-				if value := s.expand(s.value(prefix+word), nil); value != "" {
-					return value
-				}
-			}
-		}
-		return ""
+	prefixes := []string{prefix}
+	if !s.defines(variable{name: prefix + "PORT"}, append([]string{"PORT"}, anyHostWords...)...) {
+		prefixes = append(prefixes, strings.ReplaceAll(prefix, "TEST_", "")) // It shares that address's server.
 	}
 
-	for _, word := range []string{"CONNECTION", "ENGINE", "DRIVER", "DIALECT", "CLIENT", "TYPE", "ADAPTER"} {
-		if driver := first(word); ownProduct.MatchString(driver) || otherDriver.MatchString(driver) {
+	names := func(words ...string) (names []string) {
+		for _, prefix := range prefixes {
+			for _, word := range words {
+				names = append(names, prefix+word)
+			}
+		}
+		return names
+	}
+	first := func(words ...string) (value string) {
+		for _, name := range names(words...) {
+			value = cmp.Or(value, s.expand(s.value(name), nil))
+		}
+		return value
+	}
+
+	server := first(anyHostWords...)
+	if first("PORT") == "" { // Otherwise a URL is an alternative to the parts.
+		server = cmp.Or(server, first("URL", "URI"))
+	}
+
+	port := cmp.Or(first("PORT"), server)
+	isFile := sqliteFile.MatchString(first(databaseWords...))
+
+	var ofCommand, inherited, inFiles []string
+	for _, name := range names("CONNECTION", "ENGINE", "DRIVER", "DIALECT", "CLIENT", "TYPE", "ADAPTER") {
+		if slices.ContainsFunc(s.command.mentions(name), ownProduct.MatchString) {
+			return false // One program of the command is enough.
+		}
+
+		ofCommand = append(ofCommand, s.command.assigned[name])
+		if driver := s.expand(s.value(name), nil); s.inherits(name) {
+			inherited = append(inherited, driver)
+		} else if isFile || !strings.HasSuffix(":"+port, ":5432") {
+			inFiles = append(inFiles, driver)
+		}
+	}
+
+	for _, driver := range slices.Concat(ofCommand, inherited, inFiles) {
+		if ownProduct.MatchString(driver) || otherDriver.MatchString(driver) {
 			return !ownProduct.MatchString(driver)
 		}
 	}
 
-	server := first(slices.Concat(hostWords, []string{"ADDR", "ADDRESS", "URL", "URI"})...)
-	port := cmp.Or(first("PORT"), server)
 	if otherPort.MatchString(port) {
 		return true
 	}
 
-	return !ownProduct.MatchString(prefix+" "+port) &&
-		(otherHost.MatchString(server) || sqliteFile.MatchString(first(databaseWords...)))
+	return !ownProduct.MatchString(prefix+" "+port) && (otherHost.MatchString(server) || isFile)
 }

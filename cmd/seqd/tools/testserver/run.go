@@ -66,7 +66,7 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 		return exitServerFailed
 	}
 
-	readings := newReadings(os.Environ(), files)
+	readings := newReadings(os.Environ(), files, words)
 	to := target{address: address{
 		user:     cmp.Or(c.Superuser, "postgres"),
 		password: rand.Text(),
@@ -111,19 +111,19 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 	}
 
 	set := readings.overrides(to)
-	if problems := readings.remaining(set, words); problems != nil {
-		fmt.Fprintf(errOut, "seqd: %s\nseqd: %q was not run\n", strings.Join(problems, "\nseqd: "), words[0])
+	if problems := readings.remaining(set); problems != nil {
+		fmt.Fprintf(errOut, "%sseqd: %q was not run\n", describe(problems), words[0])
 		return exitServerFailed
 	}
 
 	likely := readings[len(readings)-1]
-	command.Env = likely.environment(set)
+	command.Env = set.environment(os.Environ())
 	status, err := runCommand(command, signals)
 	if err != nil {
 		return cannotRun(words[0], err, errOut)
 	}
 
-	return report(server, to.address, status, []string{skipped, mergedDatabases(likely.merged(set, words))}, errOut)
+	return report(server, to.address, status, []string{skipped, mergedDatabases(likely.merged(set))}, errOut)
 }
 
 // writeServiceFile returns the path of a new temporary file that defines the empty service serviceName.

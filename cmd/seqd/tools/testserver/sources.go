@@ -10,9 +10,12 @@ import (
 // readings holds the sources for each result of readDotenv. An address counts if any of them has it.
 type readings []sources
 
-func newReadings(environment []string, dotenv [][]variable) (all readings) {
+func newReadings(environment []string, dotenv [][]variable, command []string) (all readings) {
+	c := newInvocation(command)
 	for _, variables := range dotenv {
-		all = append(all, newSources(environment, variables))
+		s := newSources(environment, variables)
+		s.command = c
+		all = append(all, s)
 	}
 	return all
 }
@@ -21,13 +24,16 @@ func newReadings(environment []string, dotenv [][]variable) (all readings) {
 type sources struct {
 	inherited []variable
 	dotenv    []variable // Most libraries use one of these only if the environment lacks it.
+	command   invocation
 }
 
 func newSources(environment []string, dotenv []variable) sources {
 	s := sources{dotenv: slices.Clone(dotenv)}
 	for _, entry := range environment {
 		name, value, _ := strings.Cut(entry, "=")
-		s.inherited = append(s.inherited, variable{name: name, value: value})
+		if value != "" || !has(dotenv, name) { // Some libraries replace an empty variable by the one in the file.
+			s.inherited = append(s.inherited, variable{name: name, value: value})
+		}
 	}
 
 	for _, list := range [][]variable{s.inherited, s.dotenv} {
@@ -79,6 +85,18 @@ func (s sources) value(name string) string {
 	}
 
 	return ""
+}
+
+// defines reports whether the address whose host or port a variable holds has a part with one of the given words.
+func (s sources) defines(v variable, words ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return s.value(v.sibling(word)) != "" })
+}
+
+// borrowsPort reports whether a value gets the temporary server's port from a reference.
+func (s sources) borrowsPort(value string, set overrides) bool {
+	return slices.ContainsFunc(reference.FindAllString(value, -1), func(text string) bool {
+		return strings.Contains(":"+s.expand(text, set)+"/", ":"+cmp.Or(set["PGPORT"], "none")+"/")
+	})
 }
 
 // reference matches ${NAME}, ${NAME:-default}, $NAME or $(command), if it contains no other reference in braces. The

@@ -19,6 +19,10 @@ var (
 	// serverVariable matches any variable that seems to hold the host or the port of a database.
 	serverVariable = regexp.MustCompile(
 		`(^|_)(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(\w+_)?(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
+	// hostName and portName match the name of any variable for a host or a port. Their submatches are the text before
+	// that word, the word, and the text after it.
+	hostName = regexp.MustCompile(`(?i)^(.*)(HOSTNAME|HOST|SERVER|ADDRESS|ADDR)(.*)$`)
+	portName = regexp.MustCompile(`(?i)^(.*)(PORT)()$|^(.*[_.-]|DB)(PORT)([_.-].*)$`)
 	// hostWithPort matches the value of a host variable from which the application also takes the port.
 	hostWithPort = regexp.MustCompile(`^([\w.-]+|\[.*\]):\d+$`)
 )
@@ -29,6 +33,9 @@ var (
 	serverWords   = append([]string{"PORT"}, hostWords...)
 	userWords     = []string{"USER", "USERNAME"}
 	databaseWords = []string{"NAME", "DB", "DATABASE"}
+	passwordWords = []string{"PASSWORD", "PASS", "PASSWD", "PWD"}
+	anyHostWords  = slices.Concat(hostWords, []string{"ADDR", "ADDRESS"})
+	addressWords  = slices.Concat(anyHostWords, []string{"PORT"}, databaseWords, userWords, passwordWords)
 )
 
 // commonPrefixes begin the variables that applications most often read.
@@ -48,8 +55,46 @@ func (v variable) isIncomplete() bool {
 	return slices.ContainsFunc(v.databases, func(name string) bool { return name == "" || strings.Contains(name, "$") })
 }
 
-// hasOddName reports whether a shell may remove the variable from the environment.
-func (v variable) hasOddName() bool { return strings.ContainsAny(v.name, ".-") }
+// isOddName reports whether a shell may remove a variable with this name from the environment.
+func isOddName(name string) bool { return strings.ContainsAny(name, ".-") }
+
+// split returns the name of any variable for a host or a port in three pieces, the second of which is that word.
+func (v variable) split() (prefix, word, suffix string) {
+	if v.isAddress() {
+		return "", "", ""
+	}
+
+	port, host := portName.FindStringSubmatch(v.name), hostName.FindStringSubmatch(v.name)
+	switch {
+	case port != nil && (host == nil || port[2] != ""): // POSTGRES_HOST_PORT is a port.
+		return port[1] + port[4], port[2] + port[5], port[6]
+	case host != nil:
+		return host[1], host[2], host[3]
+	}
+
+	return "", "", ""
+}
+
+// sibling returns the name of another part of the address whose host or port the variable holds, or else "".
+func (v variable) sibling(word string) string {
+	prefix, own, suffix := v.split()
+	switch own {
+	case "":
+		return ""
+	case strings.ToLower(own):
+		word = strings.ToLower(word)
+	}
+
+	return prefix + word + suffix
+}
+
+// portName returns the name of the variable for the port that belongs to a host, or "" if this one holds no host.
+func (v variable) portName() string {
+	if _, word, _ := v.split(); strings.EqualFold(word, "PORT") {
+		return ""
+	}
+	return v.sibling("PORT")
+}
 
 // isLibpq reports whether the variable is one of libpq's connection variables.
 func (v variable) isLibpq() bool { return connectionVariable.MatchString(v.name) }
