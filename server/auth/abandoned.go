@@ -5,14 +5,16 @@ import (
 	"log/slog"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"seqd/protocol/connstring"
 )
 
 // A client that has no password disconnects when it is asked for one, so it never sees the hint of a refusal. The
-// server log shows the hint instead. Health checks, and psql before it prompts, disconnect in the same way, so each
+// server log has a hint instead. Health checks, and psql before it prompts, disconnect in the same way, so each
 // kind of client is logged only once.
 
 // abandonedLogin is a kind of client that has disconnected when it was asked for a password.
-type abandonedLogin struct{ role, reason string }
+type abandonedLogin struct{ role, database, application, reason string }
 
 // abandonedMax is the number of kinds that the server remembers.
 const abandonedMax = 1024
@@ -24,16 +26,25 @@ func newAbandonedLogins() *lru.Cache[abandonedLogin, struct{}] {
 
 // logAbandoned logs a local client that has disconnected. The last argument says why it needed a password.
 func (c *conversation) logAbandoned(ctx context.Context, why error) {
-	login := abandonedLogin{c.client.Startup.User, why.Error()}
+	// A misconfigured client may send its connection string as a name.
+	startup := c.client.Startup
+	login := abandonedLogin{role: connstring.Hide(startup.User), database: connstring.Hide(startup.Database), reason: why.Error()}
+	for _, p := range startup.Parameters {
+		if p.Name == "application_name" {
+			login.application = connstring.Hide(p.Value)
+		}
+	}
+
 	if known, _ := c.abandoned.ContainsOrAdd(login, struct{}{}); known {
 		return
 	}
 
-	level := slog.LevelInfo
+	// Config.Hint needs the client's OS user, which a closed TCP connection no longer shows.
+	level, hint := slog.LevelInfo, "give the client its role's password, which root can set on the Unix socket with \\password"
 	if c.cfg.TemporaryPassword != "" { // seqd run shows only warnings, and only if its command fails.
-		level = slog.LevelWarn
+		level, hint = slog.LevelWarn, c.hint(ctx)
 	}
 
 	c.log.Log(ctx, level, "a local client disconnected when it was asked for a password",
-		"role", login.role, "reason", login.reason, "hint", c.hint(ctx))
+		"role", login.role, "database", login.database, "application", login.application, "reason", login.reason, "hint", hint)
 }

@@ -263,19 +263,31 @@ func TestTemporaryPassword(t *testing.T) {
 // TestAbandonedLoginIsLoggedOnce checks that the operator can find a client that has no password.
 func TestAbandonedLoginIsLoggedOnce(t *testing.T) {
 	r := startImitation(t, "", nil)
-	for _, user := range []loopback.User{stranger, stranger, stranger + 1} {
+	const url = "postgres://joe:hunter2@localhost/shop"
+	for _, c := range []struct {
+		user        loopback.User
+		name, value string
+	}{
+		{stranger, "user", "joe"},
+		{stranger, "user", "joe"},
+		{stranger + 1, "user", "joe"},
+		{stranger, "user", url},
+		{stranger, "database", url},
+		{stranger, "application_name", url},
+	} {
 		client, conn := socketPair(t)
 		frontend := pgproto3.NewFrontend(client, client)
 		frontend.Send(&pgproto3.StartupMessage{
 			ProtocolVersion: pgproto3.ProtocolVersion30,
-			Parameters:      map[string]string{"user": "joe"},
+			Parameters:      map[string]string{"user": "joe", c.name: c.value},
 		})
 		must.OK(t, errors.Join(frontend.Flush(), client.(*net.UnixConn).CloseWrite()))
-		r.ServeConn(connFrom{conn, origin{user: user}})
+		r.ServeConn(connFrom{conn, origin{user: c.user}})
 		must.OK(t, client.Close())
 	}
 
-	if log := r.logged(); strings.Count(log, `hint="the hint"`) != 2 || strings.Contains(log, "login refused") {
-		t.Errorf("want one line for each OS user, got:\n%s", log)
+	log := r.logged()
+	if strings.Count(log, "asked for a password") != 5 || strings.Contains(log, "login refused") || strings.Contains(log, "hunter2") {
+		t.Errorf("want one line for each kind of client, without its password, got:\n%s", log)
 	}
 }
