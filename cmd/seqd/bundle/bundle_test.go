@@ -73,9 +73,13 @@ func TestOnlyOwnRulesAreInstalled(t *testing.T) {
 }
 
 func TestUnsafeSettingsAreRejected(t *testing.T) {
+	password := filepath.Join(t.TempDir(), "password")
+	must.OK(t, os.WriteFile(password, []byte("secret\n"), 0o600))
+
 	for _, c := range []struct{ settings, want string }{
 		{"allow-unauthenticated: on\n", "anyone on the network"},
 		{"allow-unauthenticated: off\n", ""},
+		{"allow-unauthenticated: on\npassword-file: " + password + "\n", ""},
 		{"allow-unauthenticated: on\nlisten: 0.0.0.0:5433\n", "anyone on the network"},
 		{"hba-file: RULES\n", "Remove hba-file"},
 	} {
