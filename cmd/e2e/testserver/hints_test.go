@@ -37,6 +37,8 @@ func TestRefusalsAndHints(t *testing.T) {
 	// The application prints whether it has reached the real server. Its arguments name the host, port and database.
 	app := environmentWins + "\n" + pgserver.Program(t, "psql") +
 		` -XAt -h $(printenv $1) -p $(printenv $2) -d $(printenv $3) -c "SELECT to_regclass('real') IS NOT NULL"`
+	// This one takes a URL from the environment, or else from the only line of .env.
+	dotted := pgserver.Program(t, "psql") + ` -XAt "${DB_URL:-$(cut -d= -f2 .env)}" -c "SELECT to_regclass('real') IS NOT NULL"`
 	usual := fmt.Sprintf("DB_HOST=127.0.0.1\nDB_PORT=%d\nDB_NAME=postgres\nDB_PASSWORD=secret\n", config.Port)
 	unusual := strings.ReplaceAll(usual, "DB_", "APP_DB_")
 	const runUsual, runUnusual = "sh app DB_HOST DB_PORT DB_NAME", "sh app APP_DB_HOST APP_DB_PORT APP_DB_NAME"
@@ -54,8 +56,8 @@ func TestRefusalsAndHints(t *testing.T) {
 		"included": {dotenv: usual, command: "make -s", hint: "run make -e", followed: "seqd run -- make -e -s"},
 		"cleared": {dotenv: usual, command: "env -i " + runUsual, hint: "pass the variable on",
 			followed: "seqd run -- sh -c 'env -i DB_HOST=$DB_HOST DB_PORT=$DB_PORT " + runUsual + "'"},
-		"dots": {dotenv: usual, before: `printf 'db.host=127.0.0.1\ndb.port=5432\n' > .env.test; `,
-			command: "echo t", hint: "rename the parts of the address to DB_HOST", followed: "seqd run -- " + runUsual},
+		"dots": {dotenv: fmt.Sprintf("db.url=postgres://postgres@127.0.0.1:%d/postgres\n", config.Port), command: "sh dotted",
+			hint: "a name without dots", followed: "sed s/db.url/DB_URL/ .env > new; mv new .env; seqd run -- sh dotted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,7 +72,7 @@ func TestRefusalsAndHints(t *testing.T) {
 				cmd.Args = []string{"sh", "-c", `seqd() { "$0" "$@"; }; ` + line, cmd.Path}
 				cmd.Path = "/bin/sh"
 				cmd.Env = append(cmd.Env, "MAKEFLAGS=")
-				files := map[string]string{".env": c.dotenv, "app": app, "Makefile": "-include .env\nt:\n\t" + runUsual}
+				files := map[string]string{".env": c.dotenv, "app": app, "dotted": dotted, "Makefile": "-include .env\nt:\n\t" + runUsual}
 				for name, text := range files {
 					must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, name), []byte(text), 0o600))
 				}

@@ -1,9 +1,7 @@
 package testserver
 
 import (
-	"cmp"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,20 +12,34 @@ import (
 
 // invocation describes a command line. An assignment counts only if it applies to every program that the line starts.
 type invocation struct {
-	text     string
-	assigned map[string]string
-	removed  map[string]bool   // The variables of "env -u", which the user wants to come from .env.
-	loaded   map[string]string // For the name of each file that overrides the environment, the way to prevent that.
+	text   string
+	getenv func(name string) string // The environment of seqd run.
+	choices
+	loaded map[string]loading // The files that override the environment, by name.
 }
 
-func newInvocation(words []string) invocation {
-	c := invocation{strings.Join(words, " "), map[string]string{}, map[string]bool{}, map[string]string{}}
-	c.readCommand(words, false, true)
+// choices holds the variables whose values the command line chooses.
+type choices struct {
+	assigned map[string]string
+	removed  map[string]bool // The variables of "env -u", which the user wants to come from .env.
+}
+
+func (c choices) clone() choices { return choices{maps.Clone(c.assigned), maps.Clone(c.removed)} }
+
+// intersect forgets every choice that the other side lacks.
+func (c choices) intersect(other choices) {
+	maps.DeleteFunc(c.assigned, func(name, value string) bool { return other.assigned[name] != value })
+	maps.DeleteFunc(c.removed, func(name string, _ bool) bool { return !other.removed[name] })
+}
+
+func newInvocation(words []string, getenv func(string) string) invocation {
+	c := invocation{strings.Join(words, " "), getenv, choices{map[string]string{}, map[string]bool{}}, map[string]loading{}}
+	c.readCommand(words, false)
 	return c
 }
 
 // mentions returns the value of each assignment to a variable, including those that apply to a part of the line.
-func (c invocation) mentions(name string) (values []string) {
+func (c *invocation) mentions(name string) (values []string) {
 	if !strings.Contains(c.text, name+"=") {
 		return nil
 	}
@@ -41,29 +53,26 @@ func (c invocation) mentions(name string) (values []string) {
 
 var (
 	// shellToken matches a comment, a word or an operator of a shell. The submatches are the last two.
-	shellToken = regexp.MustCompile(`#.*|((?:` + shellQuote.String() + `|\$\([^()]*\)|\x60[^\x60]*\x60|\\.|[<>]&|` +
+	shellToken = regexp.MustCompile(`#.*|((?:` + shellQuote.String() + `|[$<]\([^()]*\)|\x60[^\x60]*\x60|\\.|[<>]&|` +
 		`[^\s;&|()])+)|(&&|\|\||[;&|()\n])`)
 	shellQuote = regexp.MustCompile(`'[^']*'|"(?:\\.|[^"\\])*"`)
 	// assignmentWord matches NAME=VALUE as an argument of env or make.
 	assignmentWord = regexp.MustCompile(`(?s)^(\w[\w.-]*)=(.*)`)
-	// scriptFlag matches the flag -c of a shell, and environmentFlag the flag -e of make.
-	scriptFlag      = regexp.MustCompile(`^-[a-zA-Z]*c[a-zA-Z]*$`)
-	environmentFlag = regexp.MustCompile(`^(-[Bdiknrsw]*e\w*|--environment-overrides)$`)
-	// includeLine matches the directive with which a makefile reads other files.
-	includeLine = regexp.MustCompile(`(?m)^[ \t]*[-s]?include[ \t][^#\n]*`)
-	// dotenvPath matches a path whose last element can be one of dotenvNames. The submatch is that element.
-	dotenvPath = regexp.MustCompile(`(?:^|[\s/<"'])(\.env[\w./-]*)`)
+	// scriptFlag matches the flag -c of a shell.
+	scriptFlag = regexp.MustCompile(`^-[a-zA-Z]*c[a-zA-Z]*$`)
+	// ownReference matches a reference to a variable that seqd run always sets.
+	ownReference = regexp.MustCompile(`\$\{?(PG(HOST|PORT|USER|PASSWORD|DATABASE)|DATABASE_URL)\b`)
 )
 
-// The ways to prevent a file from overriding the environment.
-const (
-	loadEarlier      = "remove the statement that loads the file, or load it before you start seqd run"
-	overrideMakefile = "run make -e, so that the makefile does not override the environment"
-	keepEnvironment  = "omit env -i, or pass the variable on"
+var (
+	// setupCommands change the shell itself, so they apply to the commands after them.
+	setupCommands = []string{"export", "set", "cd", ".", "source"}
+	// plainPrograms take no address from .env.
+	plainPrograms = []string{"psql", "createdb", "dropdb", "pg_isready", "pg_restore", "cat", "echo", "grep", "sleep", "tail", "tee"}
 )
 
-// readCommand reads a simple command. The argument isWhole reports whether the line starts no other program.
-func (c invocation) readCommand(words []string, inShell, isWhole bool) {
+// readCommand reads a simple command.
+func (c *invocation) readCommand(words []string, inShell bool) {
 	isPrefix := inShell // No program's name has occurred since the start, or since env.
 	for i := 0; i < len(words); i++ {
 		word, rest := words[i], words[i+1:]
@@ -71,11 +80,11 @@ func (c invocation) readCommand(words []string, inShell, isWhole bool) {
 
 		switch m := assignmentWord.FindStringSubmatch(word); {
 		case isPrefix && m != nil:
-			if isWhole && !(inShell && isOddName(m[1])) {
+			if !inShell || !isOddName(m[1]) {
 				c.assigned[m[1]] = m[2]
 			}
 		case isPrefix && (word == "-u" || word == "--unset") && len(rest) > 0:
-			c.removed[rest[0]] = isWhole
+			c.removed[rest[0]] = true
 			i++
 		case isPrefix && word == "-i":
 			c.load(strings.Join(dotenvNames, " "), keepEnvironment)
@@ -90,83 +99,68 @@ func (c invocation) readCommand(words []string, inShell, isWhole bool) {
 		case slices.Contains([]string{"sh", "bash", "dash", "ash", "ksh", "zsh"}, program):
 			c.dropOddNames()
 			if flag := slices.IndexFunc(rest, scriptFlag.MatchString); flag >= 0 && flag+1 < len(rest) {
-				c.readScript(rest[flag+1], isWhole)
+				c.readScript(rest[flag+1])
 			}
 			return
 		case program == "make" || program == "gmake":
-			c.readMake(rest, isWhole)
+			c.readMake(rest)
 			c.dropOddNames()
 			return
 		case slices.Contains([]string{"npm", "npx", "pnpm", "yarn"}, program): // These start a shell.
 			c.dropOddNames()
 			isPrefix = false
 		default:
+			c.readLauncher(program, rest)
 			isPrefix = false
 		}
 	}
 }
 
-// readScript reads the script of a shell. Assignments count in the exports at its start, and in its only other command.
-func (c invocation) readScript(script string, isWhole bool) {
+// readScript reads the script of a shell. It keeps the choices that apply to all of its programs.
+func (c *invocation) readScript(script string) {
 	var words []string
-	tokens := shellToken.FindAllStringSubmatch(strings.ReplaceAll(strings.TrimRight(script, "; \t\n"), "\\\n", ""), -1)
-	for _, m := range tokens {
+	var programs []choices
+	isSequence := true // There has been no pipeline, subshell or alternative, which could limit the effect of an export.
+
+	script = strings.ReplaceAll(script, "\\\n", "")
+	for _, m := range shellToken.FindAllStringSubmatch(script+"\n", -1) {
 		word, operator := m[1], m[2]
 		if word != "" {
 			words = append(words, shellQuote.ReplaceAllStringFunc(word, func(s string) string { return s[1 : len(s)-1] }))
 		}
-		if operator == "" || (operator == "\n" && words == nil) {
+		if operator == "" {
 			continue
 		}
 
-		isSetup := words != nil && slices.Contains([]string{"export", "set", "cd", ".", "source"}, words[0])
-		isWhole = isWhole && isSetup && slices.Contains([]string{";", "&&", "\n"}, operator)
-		c.readCommand(words, true, isWhole)
+		isSequence = isSequence && slices.Contains([]string{";", "&&", "\n"}, operator)
+		switch {
+		case words == nil || c.isPlain(words):
+		case isSequence && slices.Contains(setupCommands, words[0]):
+			c.readCommand(words, true)
+		default:
+			program := *c
+			program.choices = c.clone()
+			program.readCommand(words, true)
+			programs = append(programs, program.choices)
+		}
 		words = nil
 	}
 
-	c.readCommand(words, true, isWhole)
-}
-
-// readMake reads the arguments of make, and its makefile. A makefile overrides the environment, but not an argument.
-func (c invocation) readMake(args []string, isWhole bool) {
-	option := func(flag string) string {
-		if i := slices.Index(args, flag); i >= 0 && i+1 < len(args) {
-			return args[i+1]
-		}
-		return ""
+	if programs != nil {
+		c.choices = programs[0]
 	}
-
-	for _, name := range []string{"GNUmakefile", "makefile", "Makefile"} {
-		content, err := os.ReadFile(filepath.Join(option("-C"), cmp.Or(option("-f"), name)))
-		if err != nil || slices.ContainsFunc(args, environmentFlag.MatchString) {
-			continue
-		}
-
-		for _, line := range includeLine.FindAllString(string(content), -1) {
-			c.load(line, overrideMakefile)
-		}
-		break
-	}
-
-	for _, arg := range args {
-		if m := assignmentWord.FindStringSubmatch(arg); m != nil && isWhole {
-			c.assigned[m[1]] = m[2]
-		}
+	for _, program := range programs {
+		c.intersect(program)
 	}
 }
 
-// load records that the .env files in a text override the environment, and so the assignments up to here.
-func (c invocation) load(text, remedy string) {
-	for _, m := range dotenvPath.FindAllStringSubmatch(text, -1) {
-		if slices.Contains(dotenvNames, m[1]) {
-			c.loaded[m[1]] = remedy
-			clear(c.assigned)
-		}
-	}
+// isPlain reports whether a simple command can reach no server but the temporary one through a variable.
+func (c *invocation) isPlain(words []string) bool {
+	text := ownReference.ReplaceAllString(strings.Join(words, " "), "")
+	return slices.Contains(plainPrograms, words[0]) && len(c.loaded) == 0 && !strings.ContainsAny(text, "$`")
 }
 
 // dropOddNames forgets the assignments that a shell may remove from the environment.
-func (c invocation) dropOddNames() {
+func (c *invocation) dropOddNames() {
 	maps.DeleteFunc(c.assigned, func(name, _ string) bool { return isOddName(name) })
 }

@@ -29,7 +29,7 @@ func withCommand(s sources, line string) readings {
 		words = append(words, "-c", script)
 	}
 
-	s.command = newInvocation(words)
+	s.command = newInvocation(words, sources{inherited: s.inherited}.value)
 	return readings{s}
 }
 
@@ -354,6 +354,35 @@ func TestRemaining(t *testing.T) {
 		{"", unusual, "sh -c export " + both + "; . ./.env; pytest", "APP_DB_HOST"},
 		{"", "DB_PORT=1 A=postgres://localhost:$DB_PORT/a", "sh -c . ./.env; pytest", "DB_PORT A"},
 
+		{"", "A" + url, "bash -c set -a; source <(grep -v '^#' .env); pytest", "A"},
+		{"", "A" + url + "B" + url, "sh -c export $(grep -v B .env | xargs); pytest", "A"},
+		{"", "A" + url, "sh -c . ./.env; export $(grep -v A .env); pytest", "A"},
+		{"", "POSTGRES_PORT=5432 POSTGRES_DB=live", "sh -c . ./.env; pytest", "POSTGRES_PORT"},
+		{unusual, unusual, "sh -c psql -h $APP_DB_HOST && " + both + " pytest", "APP_DB_HOST"},
+		{"", "PGPORT=5432", "sh -c . ./.env; dropdb a; PGPORT=1 pytest", "PGPORT"},
+		{"", unusual, "sh -c env -u APP_DB_HOST migrate; pytest", "APP_DB_HOST"},
+
+		{"", "A" + url, "dotenv run -- pytest -f x", "A"},
+		{"", "A" + url, "python3 -m dotenv --file ./.env run pytest", "A"},
+		{"", "A" + url, "pipenv run pytest", "A"},
+		{"", "A" + url, "bundle exec foreman run rake -e x", "A"},
+		{"", "A" + url, "foreman run --env=other,.env rake", "A"},
+		{"", "A" + url, "npx env-cmd jest -f x", "A"},
+		{"", "A" + url, "env-cmd -x -- jest -f x", "A"},
+
+		{"", "A" + url, "dotenv run --no-override pytest", ""},
+		{"", "A" + url, "dotenv -f other run pytest", ""},
+		{"", "A" + url, "dotenv -- npm run test", ""},
+		{"", "A" + url, "dotenv -e .env -- npm run test", ""},
+		{"", "A" + url, "dotenvx run -- jest", ""},
+		{"", "A" + url, "sh -c pipenv sync && pytest", ""},
+		{"", "A" + url, "env PIPENV_DONT_LOAD_ENV=1 pipenv run pytest", ""},
+		{"PIPENV_DOTENV_LOCATION=other", "A" + url, "pipenv run pytest", ""},
+		{"", "A" + url, "foreman run -e other rake", ""},
+		{"", "A" + url, "env-cmd -f other -- jest", ""},
+
+		{"", unusual, "sh -c " + both + " migrate && " + both + " pytest", ""},
+		{"", unusual, "sh -c createdb shadow && psql $DATABASE_URL -f a.sql && " + both + " pytest | tee log", ""},
 		{"", unusual, "sh -c export " + both + "; migrate && pytest", ""},
 		{"", unusual, "bash -e -c set -u\ncd app && export " + both + " # comment\n\nmigrate; pytest", ""},
 		{"", unusual, "sh -c " + both + " pytest -k 'a; b' 2>&1;", ""},
@@ -383,6 +412,19 @@ func TestRemaining(t *testing.T) {
 		problems := all.remaining(all.overrides(temporary))
 		if namesOf(problems) != c.want || strings.Contains(describe(problems), "secret") {
 			t.Errorf("%+v: got %q", c, problems)
+		}
+	}
+}
+
+func TestHints(t *testing.T) {
+	for dotenv, want := range map[string]string{
+		"RDS_HOSTNAME=127.0.0.2 RDS_PORT=5432 RDS_DB_NAME=live": "RDS_DB_NAME=$PGDATABASE",
+		"a.b=postgres://u:1@127.0.0.2/live":                     "env -u PGPORT -u a.b COMMAND",
+		"a.b=postgres://127.0.0.2:1/live":                       "env -u a.b COMMAND",
+	} {
+		all := withCommand(sourcesOf("", dotenv), "pytest")
+		if got := describe(all.remaining(all.overrides(temporary))); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", dotenv, got, want)
 		}
 	}
 }

@@ -3,7 +3,7 @@ package testserver
 import (
 	"cmp"
 	"fmt"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -53,6 +53,9 @@ func describe(problems []problem) string {
 	return text.String()
 }
 
+// portInAddress matches the port in a URL or a connection string.
+var portInAddress = regexp.MustCompile(`(?i):(\d+|\$[^/@]*)([/?]|$)|port\s*=`)
+
 // keep returns the arguments of env that choose the old value of a variable, and of the redirected parts beside it.
 func (s sources) keep(v variable, set overrides) (args []string) {
 	names := []string{v.name}
@@ -66,11 +69,15 @@ func (s sources) keep(v variable, set overrides) (args []string) {
 	}
 
 	for _, name := range names {
-		if s.inherits(name) && !isOddName(name) && s.loader(v) == "" {
+		if s.inherits(name) && !isOddName(name) && s.command.loader(v) == "" {
 			args = append(args, fmt.Sprintf(`%s="$%[1]s"`, name))
 		} else {
 			args = append(args, "-u "+name)
 		}
+	}
+
+	if v.isAddress() && !portInAddress.MatchString(v.value) {
+		args = append(args, "-u PGPORT")
 	}
 
 	return args
@@ -88,15 +95,15 @@ func (s sources) remedy(v variable, set overrides) string {
 	// The temporary server's host with the old port can be a real server on this machine.
 	needsPort := strings.Contains(chosen, "PGHOST") && !strings.Contains(chosen, "PGPORT") && s.value(port) != ""
 	isHere := isLocal(s.expand(v.value, set))
-	isRedirected := set[v.name] != "" && s.loader(v) == ""
+	isRedirected := set[v.name] != "" && s.command.loader(v) == ""
 
 	switch {
 	case chosen != "" && !needsPort:
 		return ""
 	case s.chosen(port, set) != "" && (chosen != "" || isRedirected || isHere):
 		return ""
-	case s.loader(v) != "" && s.overridesServer(v, set):
-		return s.loader(v)
+	case s.command.loader(v) != "" && s.overridesServer(v, set):
+		return s.command.loader(v)
 	case v.isLibpq() || s.value(v.name) != v.value:
 		return ""
 	case s.isMovedHost(v, set):
@@ -113,13 +120,13 @@ func (s sources) remedy(v variable, set overrides) string {
 		return "rename the parts of the address to DB_HOST, DB_PORT, DB_NAME, DB_USER and DB_PASSWORD"
 	}
 
-	return cmp.Or(s.loader(v), "run: seqd run -- sh -c 'export "+s.exports(v)+"; COMMAND'")
+	return cmp.Or(s.command.loader(v), "run: seqd run -- sh -c 'export "+s.exports(v)+"; COMMAND'")
 }
 
 // chosen returns the value that the command assigns to a variable, or "" if it leaves the choice to the .env files.
 func (s sources) chosen(name string, set overrides) string {
 	value := s.command.assigned[name]
-	isSame := strings.Trim(value, "${}") == name && (set[name] == "" || s.command.loaded[".env"] != keepEnvironment)
+	isSame := strings.Trim(value, "${}") == name && (set[name] == "" || s.command.loaded[".env"].remedy != keepEnvironment)
 	if isSame || (s.expand(value, set) == "" && !strings.Contains(value, "$(")) {
 		return ""
 	}
@@ -146,9 +153,6 @@ func (s sources) exports(v variable) string {
 	return strings.Join(list, " ")
 }
 
-// loader returns how to prevent the command from loading a variable's file over the environment, or "" if it does not.
-func (s sources) loader(v variable) string { return s.command.loaded[filepath.Base(v.file)] }
-
 // overridesServer reports whether a variable leads to a real server if the value in its file takes effect.
 func (s sources) overridesServer(v variable, set overrides) bool {
 	// A reference gets a value from the environment only if the file does not replace that value too.
@@ -160,8 +164,14 @@ func (s sources) overridesServer(v variable, set overrides) bool {
 	}
 
 	prefix, _ := v.part()
+	isOtherAddress := func(other variable) bool {
+		return other.isAddress() || (is(serverWords...)(other) && !hasPrefix(prefix)(other))
+	}
+
 	switch {
-	case s.borrowsPort(v.value, kept) || s.borrowsPort(s.value(v.portName()), set) || s.configuresContainer(prefix):
+	case s.borrowsPort(v.value, kept) || s.borrowsPort(s.value(v.portName()), set):
+		return false
+	case s.configuresContainer(prefix) && slices.ContainsFunc(s.all(), isOtherAddress): // The application uses that one.
 		return false
 	case v.isLibpq(): // With any other, the port is still the temporary server's.
 		return v.name == "PGPORT" || v.name == "PGSERVICE"

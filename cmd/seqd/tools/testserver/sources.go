@@ -11,7 +11,7 @@ import (
 type readings []sources
 
 func newReadings(environment []string, dotenv [][]variable, command []string) (all readings) {
-	c := newInvocation(command)
+	c := newInvocation(command, newSources(environment, nil).value)
 	for _, variables := range dotenv {
 		s := newSources(environment, variables)
 		s.command = c

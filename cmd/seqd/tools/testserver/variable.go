@@ -35,7 +35,7 @@ var (
 	databaseWords = []string{"NAME", "DB", "DATABASE"}
 	passwordWords = []string{"PASSWORD", "PASS", "PASSWD", "PWD"}
 	anyHostWords  = slices.Concat(hostWords, []string{"ADDR", "ADDRESS"})
-	addressWords  = slices.Concat(anyHostWords, []string{"PORT"}, databaseWords, userWords, passwordWords)
+	addressWords  = slices.Concat(anyHostWords, []string{"PORT", "DB_NAME"}, databaseWords, userWords, passwordWords)
 )
 
 // commonPrefixes begin the variables that applications most often read.
