@@ -160,3 +160,17 @@ func TestMistypedKeywordInAnArgument(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestHideInName(t *testing.T) {
+	for text, want := range map[string]string{
+		"postgres://joe:secret@localhost/shop":          "postgres://joe:xxxxx@localhost/shop",
+		"postgres://joe:1secr":                          "postgres://joe:xxxxx",
+		`database "postgres://joe:secr" does not exist`: `database "postgres://joe:xxxxx" does not exist`,
+		"postgres://localhost:5432/shop":                "postgres://localhost:5432/shop",
+		"postgres://[::1]:5432":                         "postgres://[::1]:5432",
+	} {
+		if got := HideInName(text); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}

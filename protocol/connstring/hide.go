@@ -27,6 +27,18 @@ func Hide(text string) string {
 	return urlPassword.ReplaceAllString(parameterPassword.ReplaceAllString(text, "${1}"+Hidden), "${1}"+Hidden+"@")
 }
 
+// truncatedPassword matches a URL that ends inside its password. A port is no password.
+var truncatedPassword = regexp.MustCompile(`(://[^:/@\s"\[]*:)\d*[^\d/?@\s"][^@\s"]*("|$)`)
+
+// HideInName is like Hide, for the name of a role or a database, or a message that quotes one. A name has at most 63
+// bytes, so it can lack the end of the URL.
+func HideInName(text string) string {
+	if HasPassword(text) {
+		text = Hide(text)
+	}
+	return truncatedPassword.ReplaceAllString(text, "${1}"+Hidden+"${2}")
+}
+
 var (
 	// argumentPasswords match the passwords in an argument, also after a mistyped keyword or in a URL without a scheme.
 	argumentPasswords = []*regexp.Regexp{

@@ -105,8 +105,8 @@ func (l Log) Record(e Event) {
 	// A misconfigured client may send its connection string as the name of a database or a role.
 	if e.Kind == LoginRefused {
 		for i, a := range attrs {
-			if text := a.Value.String(); connstring.HasPassword(text) {
-				attrs[i].Value = slog.StringValue(connstring.Hide(text))
+			if hidden := connstring.HideInName(a.Value.String()); hidden != a.Value.String() {
+				attrs[i].Value = slog.StringValue(hidden)
 			}
 		}
 	}

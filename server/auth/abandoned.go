@@ -28,10 +28,14 @@ func newAbandonedLogins() *lru.Cache[abandonedLogin, struct{}] {
 func (c *conversation) logAbandoned(ctx context.Context, why error) {
 	// A misconfigured client may send its connection string as a name.
 	startup := c.client.Startup
-	login := abandonedLogin{role: connstring.Hide(startup.User), database: connstring.Hide(startup.Database), reason: why.Error()}
+	login := abandonedLogin{
+		role:     connstring.HideInName(startup.User),
+		database: connstring.HideInName(startup.Database),
+		reason:   why.Error(),
+	}
 	for _, p := range startup.Parameters {
 		if p.Name == "application_name" {
-			login.application = connstring.Hide(p.Value)
+			login.application = connstring.HideInName(p.Value)
 		}
 	}
 

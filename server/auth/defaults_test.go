@@ -273,6 +273,7 @@ func TestAbandonedLoginIsLoggedOnce(t *testing.T) {
 		{stranger + 1, "user", "joe"},
 		{stranger, "user", url},
 		{stranger, "database", url},
+		{stranger, "database", strings.Replace(url, "@", strings.Repeat("0", 63)+"@", 1)},
 		{stranger, "application_name", url},
 	} {
 		client, conn := socketPair(t)
@@ -287,7 +288,7 @@ func TestAbandonedLoginIsLoggedOnce(t *testing.T) {
 	}
 
 	log := r.logged()
-	if strings.Count(log, "asked for a password") != 5 || strings.Contains(log, "login refused") || strings.Contains(log, "hunter2") {
+	if strings.Count(log, "asked for a password") != 6 || strings.Contains(log, "login refused") || strings.Contains(log, "hunter2") {
 		t.Errorf("want one line for each kind of client, without its password, got:\n%s", log)
 	}
 }
