@@ -84,6 +84,10 @@ func TestUnsafeSettingsAreRejected(t *testing.T) {
 		{"hba-file: RULES\n", "Remove hba-file"},
 	} {
 		useService(t, "")
+		t.Setenv("SEQD_PASSWORD", "")
+		if c.want != "" {
+			t.Setenv("SEQD_PASSWORD", "secret") // The service does not inherit it.
+		}
 		settings := strings.Replace(c.settings, "RULES", installed(certs.RulesFile), 1)
 		must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
 

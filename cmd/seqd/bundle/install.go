@@ -237,7 +237,7 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 // checkLogins returns an error if the service would accept anyone despite the bundle's settings, or would lack its rules.
 // A renewal adds no settings, and is always possible.
 func (b *contents) checkLogins(server *config.Serve, addsSettings bool) error {
-	if server.AllowUnauthenticated && server.Password == "" && addsSettings {
+	if server.AllowUnauthenticated && server.PasswordFile == "" && addsSettings {
 		return fmt.Errorf("%s has allow-unauthenticated, so anyone on the network could log in as a superuser with the bundle's settings; remove that setting",
 			config.ServiceFile)
 	}
