@@ -28,7 +28,16 @@ func (c choices) clone() choices { return choices{maps.Clone(c.assigned), maps.C
 
 // intersect forgets every choice that the other side lacks.
 func (c choices) intersect(other choices) {
-	maps.DeleteFunc(c.assigned, func(name, value string) bool { return other.assigned[name] != value })
+	for name, value := range c.assigned {
+		switch theirs := other.assigned[name]; {
+		case theirs == value:
+		case !ownReference.MatchString(value) || !ownReference.MatchString(theirs):
+			delete(c.assigned, name)
+		case !strings.Contains(theirs, "PGPORT"): // Keep the value that can still need a port.
+			c.assigned[name] = theirs
+		}
+	}
+
 	maps.DeleteFunc(c.removed, func(name string, _ bool) bool { return !other.removed[name] })
 }
 
@@ -120,7 +129,8 @@ func (c *invocation) readCommand(words []string, inShell bool) {
 func (c *invocation) readScript(script string) {
 	var words []string
 	var programs []choices
-	isSequence := true // There has been no pipeline, subshell or alternative, which could limit the effect of an export.
+	var certain *choices // The choices before a program whose failure skips the rest of the line.
+	isSequence := true   // There has been no pipeline, subshell or alternative, which could limit the effect of an export.
 
 	script = strings.ReplaceAll(script, "\\\n", "")
 	for _, m := range shellToken.FindAllStringSubmatch(script+"\n", -1) {
@@ -133,15 +143,24 @@ func (c *invocation) readScript(script string) {
 		}
 
 		isSequence = isSequence && slices.Contains([]string{";", "&&", "\n"}, operator)
+		isSetup := words != nil && slices.Contains(setupCommands, words[0])
 		switch {
 		case words == nil || c.isPlain(words):
-		case isSequence && slices.Contains(setupCommands, words[0]):
+		case isSequence && isSetup:
 			c.readCommand(words, true)
 		default:
 			program := *c
 			program.choices = c.clone()
 			program.readCommand(words, true)
 			programs = append(programs, program.choices)
+		}
+
+		switch {
+		case operator == "&&" && !isSetup && certain == nil:
+			certain = new(c.clone())
+		case operator != "&&" && words != nil && certain != nil:
+			c.intersect(*certain)
+			certain = nil
 		}
 		words = nil
 	}

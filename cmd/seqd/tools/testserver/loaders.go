@@ -28,8 +28,8 @@ const (
 var (
 	// dotenvPath matches a path whose last element can be one of dotenvNames. The submatch is that element.
 	dotenvPath = regexp.MustCompile(`(?:^|[\s/<"'])(\.env[\w./-]*)`)
-	// grepFilter matches a call of grep -v. The submatch is its pattern.
-	grepFilter = regexp.MustCompile(`grep(?: -E)? -E?vE?(?: -E)? (\S+)`)
+	// grepFilter matches a call of grep -v that filters by name. The submatches are its flags and its pattern.
+	grepFilter = regexp.MustCompile(`grep((?: -E)? -E?vE?(?: -E)?) ((?:\^\$|\\\||[\w^=#|])+)(?: \S*\.env| \||\))`)
 
 	// environmentFlag matches the flag -e of make.
 	environmentFlag = regexp.MustCompile(`^(-[Bdiknrsw]*e\w*|--environment-overrides)$`)
@@ -44,7 +44,11 @@ var (
 func (c *invocation) load(text, remedy string) {
 	l := loading{remedy: remedy}
 	if m := grepFilter.FindStringSubmatch(text); m != nil {
-		l.except, _ = regexp.Compile(strings.ReplaceAll(m[1], `\|`, "|")) // An unknown syntax filters nothing out.
+		pattern := m[2]
+		if !strings.Contains(m[1], "E") { // In a basic expression, the backslash has the opposite meaning.
+			pattern = strings.NewReplacer(`\|`, "|", "|", `\|`).Replace(pattern)
+		}
+		l.except, _ = regexp.Compile(pattern) // An invalid one filters nothing out.
 	}
 
 	for _, m := range dotenvPath.FindAllStringSubmatch(text, -1) {
@@ -79,11 +83,17 @@ func (c *invocation) readLauncher(program string, args []string) {
 		if end < 0 && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 			args = nil // All options belong to the command.
 		}
-		file = option(args[:cmp.Or(end+1, len(args))], "-f", "--file")
+		own := args[:cmp.Or(end+1, len(args))]
+		if option(own, "-e", "--environments") != "" { // These come from another file.
+			return
+		}
+		file = option(own, "-f", "--file")
 	case verb < 0:
 		return
 	case (program == "dotenv" || program == "python-dotenv") && (verb == 0 || (verb == 2 && option(args[:2], "-f", "--file") != "")):
 		file = option(args[:verb], "-f", "--file")
+	case program == "foreman" && args[verb] == "start":
+		file = option(args, "-e", "--env")
 	case program == "foreman":
 		file = option(args[verb:min(verb+3, len(args))], "-e", "--env")
 	case program == "pipenv" && c.value("PIPENV_DONT_LOAD_ENV") == "":
