@@ -36,7 +36,7 @@ func TestRefusalsAndHints(t *testing.T) {
 
 	// The application prints whether it has reached the real server. Its arguments name the host, port and database.
 	app := environmentWins + "\n" + pgserver.Program(t, "psql") +
-		` -XAt -h $(printenv $1) -p $(printenv $2) -d $(printenv $3) -c "SELECT to_regclass('real') IS NOT NULL"`
+		` -XAt -U postgres -h $(printenv $1) -p $(printenv $2) -d $(printenv $3) -c "SELECT to_regclass('real') IS NOT NULL"`
 	// This one takes a URL from the environment, or else from the only line of .env.
 	dotted := pgserver.Program(t, "psql") + ` -XAt "${DB_URL:-$(cut -d= -f2 .env)}" -c "SELECT to_regclass('real') IS NOT NULL"`
 	usual := fmt.Sprintf("DB_HOST=127.0.0.1\nDB_PORT=%d\nDB_NAME=postgres\nDB_PASSWORD=secret\n", config.Port)
