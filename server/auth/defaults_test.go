@@ -288,7 +288,7 @@ func TestAbandonedLoginIsLoggedOnce(t *testing.T) {
 	}
 
 	log := r.logged()
-	if strings.Count(log, "asked for a password") != 6 || strings.Contains(log, "login refused") || strings.Contains(log, "hunter2") {
+	if strings.Count(log, `hint="give the client its role's password`) != 6 || strings.Contains(log, "login refused") || strings.Contains(log, "hunter2") {
 		t.Errorf("want one line for each kind of client, without its password, got:\n%s", log)
 	}
 }
