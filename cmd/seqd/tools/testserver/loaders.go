@@ -72,37 +72,43 @@ func (c *invocation) loader(v variable) string {
 }
 
 // readLauncher reads the arguments of a program, in case it starts another with .env loaded over the environment.
-// Launchers in which the environment wins by default, such as dotenvx, are no concern.
 func (c *invocation) readLauncher(program string, args []string) {
-	var file string
-	switch verb := slices.IndexFunc(args, func(arg string) bool { return arg == "run" || arg == "start" }); {
-	case slices.Contains(args, "--no-override"):
-		return
-	case program == "env-cmd":
-		end := slices.Index(args, "--")
-		if end < 0 && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+	if files, loads := c.launcherFiles(program, args); loads && !slices.Contains(args, "--no-override") {
+		c.load(strings.ReplaceAll(cmp.Or(files, ".env"), ",", " "), "move "+program+" and its own arguments in front of seqd run")
+	}
+}
+
+// launcherFiles reports whether a program loads files over the environment, and returns those that replace .env, if any.
+// Launchers in which the environment wins by default, such as dotenvx, are no concern.
+func (c *invocation) launcherFiles(program string, args []string) (files string, loads bool) {
+	switch program {
+	case "env-cmd":
+		if end := slices.Index(args, "--"); end >= 0 {
+			args = args[:end+1]
+		} else if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 			args = nil // All options belong to the command.
 		}
-		own := args[:cmp.Or(end+1, len(args))]
-		if option(own, "-e", "--environments") != "" { // These come from another file.
-			return
+		return option(args, "-f", "--file"), option(args, "-e", "--environments") == "" // Those come from another file.
+	case "dotenv", "python-dotenv":
+		verb := verbIndex(args)
+		files = option(args[:max(verb, 0)], "-f", "--file")
+		return files, verb == 0 || (verb == 2 && files != "")
+	case "foreman":
+		verb := verbIndex(args)
+		if verb >= 0 && args[verb] == "run" {
+			args = args[verb:min(verb+3, len(args))] // Later options belong to the command.
 		}
-		file = option(own, "-f", "--file")
-	case verb < 0:
-		return
-	case (program == "dotenv" || program == "python-dotenv") && (verb == 0 || (verb == 2 && option(args[:2], "-f", "--file") != "")):
-		file = option(args[:verb], "-f", "--file")
-	case program == "foreman" && args[verb] == "start":
-		file = option(args, "-e", "--env")
-	case program == "foreman":
-		file = option(args[verb:min(verb+3, len(args))], "-e", "--env")
-	case program == "pipenv" && c.value("PIPENV_DONT_LOAD_ENV") == "":
-		file = c.value("PIPENV_DOTENV_LOCATION")
-	default:
-		return
+		return option(args, "-e", "--env"), verb >= 0
+	case "pipenv":
+		return c.value("PIPENV_DOTENV_LOCATION"), verbIndex(args) >= 0 && c.value("PIPENV_DONT_LOAD_ENV") == ""
 	}
 
-	c.load(strings.ReplaceAll(cmp.Or(file, ".env"), ",", " "), "move "+program+" and its own arguments in front of seqd run")
+	return "", false
+}
+
+// verbIndex returns the index of the argument that makes a launcher start a command, or -1.
+func verbIndex(args []string) int {
+	return slices.IndexFunc(args, func(arg string) bool { return arg == "run" || arg == "start" })
 }
 
 // readMake reads the arguments of make, and its makefile. A makefile overrides the environment, but not an argument.
@@ -116,15 +122,21 @@ func (c *invocation) readMake(args []string) {
 
 	// An outer make passes its flags on without a hyphen.
 	flags := strings.Fields("-" + strings.TrimPrefix(c.value("MAKEFLAGS"), "-"))
-	for _, name := range []string{"GNUmakefile", "makefile", "Makefile"} {
-		content, err := os.ReadFile(filepath.Join(option(args, "-C"), cmp.Or(option(args, "-f"), name)))
-		if err == nil && !slices.ContainsFunc(slices.Concat(flags, args), environmentFlag.MatchString) {
-			c.readMakefile(string(content), arguments)
-			break
-		}
+	if !slices.ContainsFunc(slices.Concat(flags, args), environmentFlag.MatchString) {
+		c.readMakefile(findMakefile(args), arguments)
 	}
 
 	maps.Copy(c.assigned, arguments)
+}
+
+// findMakefile returns the text of the makefile that make reads with these arguments, or "" if there is none.
+func findMakefile(args []string) string {
+	for _, name := range []string{"GNUmakefile", "makefile", "Makefile"} {
+		if content, err := os.ReadFile(filepath.Join(option(args, "-C"), cmp.Or(option(args, "-f"), name))); err == nil {
+			return string(content)
+		}
+	}
+	return ""
 }
 
 // readMakefile loads the files that a makefile includes, also through a variable.

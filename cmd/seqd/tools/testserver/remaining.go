@@ -95,15 +95,16 @@ func (s sources) remedy(v variable, set overrides) string {
 	// The temporary server's host with the old port can be a real server on this machine.
 	needsPort := strings.Contains(chosen, "PGHOST") && !strings.Contains(chosen, "PGPORT") && s.value(port) != ""
 	isHere := isLocal(s.expand(v.value, set))
-	isRedirected := set[v.name] != "" && s.command.loader(v) == ""
+	loader := s.command.loader(v)
+	isRedirected := set[v.name] != "" && loader == ""
 
 	switch {
 	case chosen != "" && !needsPort:
 		return ""
 	case s.chosen(port, set) != "" && (chosen != "" || isRedirected || isHere):
 		return ""
-	case s.command.loader(v) != "" && s.overridesServer(v, set):
-		return s.command.loader(v)
+	case loader != "" && s.overridesServer(v, set):
+		return loader
 	case v.isLibpq() || s.value(v.name) != v.value:
 		return ""
 	case s.isMovedHost(v, set):
@@ -120,7 +121,7 @@ func (s sources) remedy(v variable, set overrides) string {
 		return "rename the parts of the address to DB_HOST, DB_PORT, DB_NAME, DB_USER and DB_PASSWORD"
 	}
 
-	return cmp.Or(s.command.loader(v), "run: seqd run -- sh -c 'export "+s.exports(v)+"; COMMAND'")
+	return cmp.Or(loader, "run: seqd run -- sh -c 'export "+s.exports(v)+"; COMMAND'")
 }
 
 // chosen returns the value that the command assigns to a variable, or "" if it leaves the choice to the .env files.
