@@ -8,11 +8,11 @@ set -euo pipefail
 umask 022
 
 # asyncpg needs an environment of its own, because it is installed for another version of Python.
-main=(python=3.12 django=6.0.3 sqlalchemy=2.1.4 alembic=1.18.4 psycopg=3.3.3 psycopg2=2.9.11 pytest=9.1.1 greenlet nodejs=24.16.0)
+main=(python=3.12 django=6.0.3 sqlalchemy=2.1.4 alembic=1.18.4 psycopg=3.3.3 psycopg2=2.9.11 pytest=9.1.1 greenlet nodejs=26.10.0)
 asyncpg=(python=3.13 asyncpg=0.31.0)
 linters=(python=3.11 ruff=0.16.9 mypy=2.3.0 actionlint=1.7.12 shellcheck=0.11.0)
-npm=(pg@8.23.1 pg-cursor@2.22.1 postgres@3.4.9 knex@3.3.0 sequelize@6.37.8 typeorm@1.1.1 reflect-metadata@0.2.2
-  node-pg-migrate@9.0.0 drizzle-orm@0.45.4 drizzle-kit@0.31.11)
+npm=(pg@8.23.1 pg-cursor@2.22.1 postgres@4.4.0 knex@3.3.0 sequelize@6.37.8 typeorm@1.1.4 reflect-metadata@0.2.2
+  node-pg-migrate@9.0.1 drizzle-orm@0.45.4 drizzle-kit@0.31.11)
 
 # The builds are not relocatable. Tests that run as root start them as another user, so they must be outside root's
 # home directory.

@@ -1,5 +1,5 @@
 // postgres (porsager): types by describe, pipelining, transactions, cursors, fragments.
-const postgres = require('postgres')
+const postgres = require('postgres').default
 const section = (name) => console.log('#', name)
 const show = (...v) => console.log(...v.map((x) => (typeof x === 'string' ? x : JSON.stringify(x, (k, y) => (typeof y === 'bigint' ? String(y) : y)))))
 const failure = async (what, f) => {
