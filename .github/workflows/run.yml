@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: 180
     container:
       # Debian 12 packages PostgreSQL 15. The tests create network namespaces and mount tmpfs.
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v7

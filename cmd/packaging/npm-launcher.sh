@@ -6,15 +6,8 @@
 find_binary() {
   PATH=${PATH:+$PATH:}/usr/bin:/bin
 
-  # npm links to this file from node_modules/.bin. Before macOS 12.3, readlink has no option -f.
-  launcher=$0
-  while [ -L "$launcher" ]; do
-    target=$(readlink -- "$launcher") || return
-    case $target in
-    /*) launcher=$target ;;
-    *) launcher=$(dirname -- "$launcher")/$target ;;
-    esac
-  done
+  # npm links to this file from node_modules/.bin.
+  launcher=$(readlink -f -- "$0") || return
 
   machine=$(uname -sm)
   case $machine in

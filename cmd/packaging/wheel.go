@@ -8,12 +8,12 @@ import (
 )
 
 // wheelTags maps each of allPlatforms to Python's platform tags. The binaries for Linux are static, so they run with
-// both glibc and musl. Go 1.26 requires macOS 12.
+// both glibc and musl. Go 1.27 requires macOS 13.
 var wheelTags = map[string][]string{
 	"linux/amd64":  {"manylinux2014_x86_64", "manylinux_2_17_x86_64", "musllinux_1_1_x86_64"},
 	"linux/arm64":  {"manylinux2014_aarch64", "manylinux_2_17_aarch64", "musllinux_1_1_aarch64"},
-	"darwin/amd64": {"macosx_12_0_x86_64"},
-	"darwin/arm64": {"macosx_12_0_arm64"},
+	"darwin/amd64": {"macosx_13_0_x86_64"},
+	"darwin/arm64": {"macosx_13_0_arm64"},
 }
 
 func writeWheel(w io.Writer, r *release, b binary) (name string, err error) {

@@ -14,7 +14,7 @@ import (
 // In the package flaky, TestEveryFourth fails in each fourth run, which it finds by creating a new file each time.
 // The package twin/flaky has the same name, and defers TestLong as package testskip would.
 var module = map[string]string{
-	"go.mod": "module example\n\ngo 1.26\n",
+	"go.mod": "module example\n\ngo 1.27\n",
 	"flaky/a_test.go": `package flaky
 import ("fmt"; "os"; "testing")
 func TestSteady(t *testing.T) { t.Log("all is well") }
