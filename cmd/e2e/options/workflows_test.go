@@ -275,9 +275,9 @@ func TestDumpsThatWouldRepeat(t *testing.T) {
 		w := newWorkflow(t, bin)
 		const bare = "--no-comments --no-security-labels "
 		for flags, want := range map[string]string{
-			"--no-security-labels":                                              "without its security label",
-			bare + "-t acme.keyed":                                              "without comments and security labels",
-			bare + "-n acme -T acme.t -T acme.mixed":                            "without comments and security labels",
+			"--no-security-labels":                   "without its security label",
+			bare + "-t acme.keyed":                   "without comments and security labels",
+			bare + "-n acme -T acme.t -T acme.mixed": "without comments and security labels",
 			bare + "-T acme.t -T acme.mixed --exclude-table-data sequence_keys": "without comments and security labels",
 		} {
 			for _, dsn := range []string{w.source.dsn(1), w.pooled(w.source) + " application_name=nightly"} {
