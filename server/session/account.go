@@ -46,6 +46,8 @@ type account struct {
 
 	definitions *definitions // See plan_cache.go; nil until first needed.
 
+	calls sequenceCalls // For statements without a scope.
+
 	running  query.Running   // Statements that are waiting for a user-defined function.
 	routines *routine.Runner // Nil until the session runs user-defined code.
 
@@ -67,6 +69,7 @@ func (s *Session) account() *account {
 	}
 
 	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.identity.Login().OID))}
+	a.calls.s = s
 	a.SetSuperuser(s.identity.Login().Superuser)
 	a.message.Reset(a.SessionAccount)
 	s.memory.Store(a)

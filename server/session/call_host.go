@@ -37,7 +37,7 @@ func (h routineHost) Interrupted() error {
 		if s.conn.Err() != nil {
 			return errClientGone()
 		}
-		return cmp.Or(s.noticeErr, evaluator{s}.Interrupted())
+		return cmp.Or(s.noticeErr, s.evaluator().Interrupted())
 	}
 
 	return s.interrupted()

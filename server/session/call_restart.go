@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/server/session/setguard"
 	"seqd/server/sql/parser"
 )
 
@@ -53,14 +54,15 @@ func (s *Session) checkRestart(p *prepared, seq *engine.Sequence, options []pars
 		}
 
 		value, err := strconv.ParseInt(o.Value, 10, 64)
+		if err != nil {
+			continue
+		}
+
 		scope := s.newScope(nil)
 		scope.text = p.text
 
-		if g := scope.guardFor(seq.OID); err == nil && g != nil {
-			_, err = g.guard.Check(unguarded{g.evaluator}, seq.OID, sequence.State{LastValue: value}, "RESTART")
-			_, err = scope.afterSet(0, err)
-			return err
-		}
+		restart := setguard.Change{Operation: "RESTART", To: sequence.State{LastValue: value}, Later: true}
+		return scope.calls.set(seq.OID, restart, func() error { return nil })
 	}
 
 	return nil

@@ -24,7 +24,7 @@ var (
 	fastRow    = path{through: "allocateRow", traits: fast}
 	fastSeries = path{through: "sendFastSeries", traits: fast}
 	slowSeries = path{through: "(*seriesRows).send", avoids: "sendFastSeries"}
-	castSeries = path{through: "(*seriesCalls).NextVal"}
+	castSeries = path{through: "(*seriesBlock).next"}
 	shortcut   = path{through: "(*oneRow).Next"}
 	executor   = path{through: ".NextVal"}
 	inFunction = path{through: ".NextVal plpgsql."}

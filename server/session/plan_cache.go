@@ -58,7 +58,7 @@ func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtyp
 // It analyzes a shape only after a statement of that shape has been planned without notices, because they
 // would be sent twice.
 func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
-	e := evaluator{s}
+	e := s.evaluator()
 	key := p.shape.Key
 	catalog := e.Catalog()
 

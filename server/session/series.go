@@ -20,30 +20,32 @@ const seriesBatch = 512
 
 // openSeries starts a statement that calls nextval for each row of generate_series.
 func (s *Session) openSeries(p *portal, series *query.NextvalSeries) (query.Rows, error) {
-	count, ok := series.Count(evaluator{s}, p.args)
+	count, ok := series.Count(s.evaluator(), p.args)
 	if !ok {
 		return s.openPlan(p.stmt, p.args)
 	}
 
 	if series.Result == query.PlainRows {
-		if oid, ok := series.Sequence(evaluator{s}, p.args); ok {
-			name := series.Name(evaluator{s}, p.args)
+		if oid, ok := series.Sequence(s.evaluator(), p.args); ok {
+			name := series.Name(s.evaluator(), p.args)
 			p.series = &seriesRows{session: s, oid: oid, name: name, count: count, left: count}
 			return p.series, nil
 		}
 	}
 
-	calls := &seriesCalls{evaluator: evaluator{s}, left: count}
+	block := &seriesBlock{left: count}
 	if series.Result == query.OneArray {
-		calls.due = count
+		block.due = count
 	}
 
-	rows, err := p.stmt.plan.Open(calls, p.args)
+	scope := s.newScope(p.stmt.plan)
+	scope.calls.series = block
+	rows, err := p.stmt.plan.Open(&scope.evaluator, p.args)
 	if err != nil {
 		return nil, err
 	}
 
-	return &executedSeries{Rows: rows, calls: calls}, nil
+	return &executedSeries{Rows: rows, block: block}, nil
 }
 
 // rowsOfFetch returns how many of the remaining rows a fetch reads. A limit of 0 means all rows.
@@ -68,7 +70,7 @@ type seriesRows struct {
 // refer to another sequence after a fetch.
 func (r *seriesRows) allocate(n uint64) (_ sequence.Block, err error) {
 	if r.name != "" {
-		r.oid, err = namespace.Relation(evaluator{r.session}, r.name)
+		r.oid, err = namespace.Relation(r.session.evaluator(), r.name)
 		if err != nil {
 			return sequence.Block{}, err
 		}
@@ -132,17 +134,16 @@ func (r *seriesRows) send(p *portal, limit uint32) (sent uint64, err error) {
 // executedSeries is the result of a series that needs the executor, for example to cast the values.
 type executedSeries struct {
 	query.Rows
-	calls *seriesCalls
+	block *seriesBlock
 }
 
 // expectFetch announces that the caller reads up to limit rows, unless one of them fails.
 func (r *executedSeries) expectFetch(limit uint32) {
-	r.calls.due = max(r.calls.due, rowsOfFetch(r.calls.left, limit))
+	r.block.due = max(r.block.due, rowsOfFetch(r.block.left, limit))
 }
 
-// seriesCalls is the query.Session of an executedSeries. It answers the calls of nextval from a block.
-type seriesCalls struct {
-	evaluator
+// seriesBlock answers the calls of nextval in an executedSeries from a block.
+type seriesBlock struct {
 	left uint64 // Number of calls that the statement has not made yet.
 	due  uint64 // Number of those calls that it makes before it returns to the client, as far as that is known.
 
@@ -151,10 +152,10 @@ type seriesCalls struct {
 	unused uint64         // Number of values in block.
 }
 
-// NextVal implements query.Session.
-func (c *seriesCalls) NextVal(oid engine.OID) (_ int64, err error) {
+// next returns the value for one call.
+func (c *seriesBlock) next(s *Session, oid engine.OID) (_ int64, err error) {
 	if c.unused == 0 || oid != c.oid {
-		c.block, err = c.s.nextvals(values.Plain, oid, min(max(c.due, 1), seriesBatch))
+		c.block, err = s.nextvals(values.Plain, oid, min(max(c.due, 1), seriesBatch))
 		if err != nil {
 			return 0, err
 		}

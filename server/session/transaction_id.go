@@ -73,20 +73,28 @@ func (s *Session) catchUpTransactions() (*pgtypes.Snapshot, error) {
 
 // Transactions implements query.Session.
 func (e evaluator) Transactions() (*pgtypes.Snapshot, error) {
-	if e.s.lacksSnapshot() && e.s.hasLeader() {
-		if _, err := e.s.contents(); err != nil {
+	if e.scope != nil {
+		return e.scope.transactions()
+	}
+	return e.s.snapshotTransactions()
+}
+
+// snapshotTransactions returns the transactions that have finished for a statement that starts now.
+func (s *Session) snapshotTransactions() (*pgtypes.Snapshot, error) {
+	if s.lacksSnapshot() && s.hasLeader() {
+		if _, err := s.contents(); err != nil {
 			return nil, err
 		}
 	}
 
-	if then := e.s.tx.snapshot; then != nil {
+	if then := s.tx.snapshot; then != nil {
 		return then.finished, nil
 	}
-	if !e.s.hasLeader() {
-		return e.s.finishedTransactions(), nil
+	if !s.hasLeader() {
+		return s.finishedTransactions(), nil
 	}
 
-	return e.s.catchUpTransactions()
+	return s.catchUpTransactions()
 }
 
 // ShowTransactions implements query.Session. The warning is sent once per session, because a reader polls.

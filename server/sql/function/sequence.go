@@ -8,24 +8,47 @@ import (
 	"seqd/server/sql/pgtypes"
 )
 
+// Sequences makes the sequence calls of one statement.
+type Sequences interface {
+	NextVal(seq engine.OID) (int64, error)
+	// IdentityValue is like NextVal, but does not check privileges.
+	IdentityValue(seq engine.OID) (int64, error)
+	NextValRange(seq engine.OID, n int64) (first, last int64, err error)
+	CurrVal(seq engine.OID) (int64, error)
+	LastVal() (int64, error)
+	// State returns the position of a sequence. It does not check privileges.
+	State(seq engine.OID) (sequence.State, error)
+	SetVal(seq engine.OID, value int64, isCalled bool) (int64, error)
+	// SetValAsRange runs setval(seq, value(nextval(seq)), isCalled) atomically. If ok is false and there is no error, the
+	// caller must call NextVal and SetVal instead.
+	SetValAsRange(seq engine.OID, value engine.SetvalArgument, isCalled bool) (result int64, ok bool, err error)
+	// Reads counts the session's calls of CurrVal, LastVal, State and SequenceUses. It can wrap around.
+	Reads() uint32
+	// Advance implements seqd.advance.
+	Advance(seq engine.OID, value int64) (int64, error)
+	// Skip makes a sequence of any kind skip values on behalf of the named function, and returns its last_value. It
+	// does not check privileges. If atCommit is set, the skip can wait for the commit, and a rollback then undoes it.
+	Skip(function string, seq engine.OID, count engine.SkipCount, atCommit bool) (int64, error)
+}
+
 func init() {
 	register(map[string]Func{
 		"nextval_oid": func(s Session, _ *Call, a []Value) (Value, error) {
-			return integerOr(s.NextVal(engine.OID(a[0].OID())))
+			return integerOr(s.Sequences().NextVal(engine.OID(a[0].OID())))
 		},
 		"currval_oid": func(s Session, _ *Call, a []Value) (Value, error) {
-			return integerOr(s.CurrVal(engine.OID(a[0].OID())))
+			return integerOr(s.Sequences().CurrVal(engine.OID(a[0].OID())))
 		},
 		"seqd.advance": func(s Session, _ *Call, a []Value) (Value, error) {
-			return integerOr(s.Advance(engine.OID(a[0].OID()), a[1].Int()))
+			return integerOr(s.Sequences().Advance(engine.OID(a[0].OID()), a[1].Int()))
 		},
 		"seqd.nextval_range": nextvalRange,
-		"lastval":            func(s Session, _ *Call, _ []Value) (Value, error) { return integerOr(s.LastVal()) },
+		"lastval":            func(s Session, _ *Call, _ []Value) (Value, error) { return integerOr(s.Sequences().LastVal()) },
 		"setval_oid": func(s Session, _ *Call, a []Value) (Value, error) {
-			return integerOr(s.SetVal(engine.OID(a[0].OID()), a[1].Int(), true))
+			return integerOr(s.Sequences().SetVal(engine.OID(a[0].OID()), a[1].Int(), true))
 		},
 		"setval3_oid": func(s Session, _ *Call, a []Value) (Value, error) {
-			return integerOr(s.SetVal(engine.OID(a[0].OID()), a[1].Int(), a[2].Bool()))
+			return integerOr(s.Sequences().SetVal(engine.OID(a[0].OID()), a[1].Int(), a[2].Bool()))
 		},
 		"pg_sequence_last_value": sequenceLastValue,
 		"pg_sequence_parameters": sequenceParameters,
@@ -36,11 +59,11 @@ func init() {
 // IdentityValue implements nextval for identity columns. Unlike nextval, it requires no privilege on the sequence:
 // permission to insert rows is sufficient.
 var IdentityValue = &Implementation{Func: func(s Session, _ *Call, a []Value) (Value, error) {
-	return integerOr(s.IdentityValue(engine.OID(a[0].OID())))
+	return integerOr(s.Sequences().IdentityValue(engine.OID(a[0].OID())))
 }}
 
 func nextvalRange(s Session, _ *Call, a []Value) (Value, error) {
-	first, last, err := s.NextValRange(engine.OID(a[0].OID()), a[1].Int())
+	first, last, err := s.Sequences().NextValRange(engine.OID(a[0].OID()), a[1].Int())
 	if err != nil {
 		return Value{}, err
 	}
@@ -63,7 +86,7 @@ func sequenceLastValue(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, err
 	}
 
-	st, err := s.SequenceState(engine.OID(a[0].OID()))
+	st, err := s.Sequences().State(engine.OID(a[0].OID()))
 	if err != nil || !st.IsCalled {
 		return Value{}, err
 	}
@@ -77,7 +100,7 @@ func sequenceData(s Session, c *Call, a []Value) (Value, error) {
 	row := make([]Value, 2)
 	oid := engine.OID(a[0].OID())
 	if _, ok := s.Database().SequenceByOID(oid); ok && s.Allow(oid, acl.Select) == nil {
-		st, err := s.SequenceState(oid)
+		st, err := s.Sequences().State(oid)
 		if err != nil {
 			return Value{}, err
 		}

@@ -19,7 +19,7 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 	value := a[1].Int()
 	seq, ok := s.Database().SequenceByOID(oid)
 	if !ok {
-		_, err := s.SequenceState(oid) // This call reports why the OID is not a sequence.
+		_, err := s.Sequences().State(oid) // This call reports why the OID is not a sequence.
 		return Value{}, err
 	}
 
@@ -53,7 +53,7 @@ func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, err
 	}
 
-	return integerOr(s.Skip("seqd.advance_shuffled", owned.OID, func(
+	return integerOr(s.Sequences().Skip("seqd.advance_shuffled", owned.OID, func(
 		seq *engine.Sequence, at sequence.State,
 	) (uint64, error) {
 		if seq.Values() != engine.ShuffledValues {

@@ -112,7 +112,7 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
 			return Value{}, err
 		}
-		if _, err := s.Skip("seqd.resume", r.seq.OID, r.checkedSkip, true); err != nil {
+		if _, err := s.Sequences().Skip("seqd.resume", r.seq.OID, r.checkedSkip, true); err != nil {
 			return Value{}, err
 		}
 		r.skipped = r.skip > 0

@@ -64,7 +64,7 @@ func layoutOf(s Session, oid engine.OID) (timeorder.Layout, error) {
 	db := s.Database()
 	seq, ok := db.SequenceByOID(oid)
 	if !ok {
-		if _, err := s.SequenceState(oid); err != nil { // reports whether the relation is missing or of another kind
+		if _, err := s.Sequences().State(oid); err != nil { // reports whether the relation is missing or of another kind
 			return timeorder.Layout{}, err
 		}
 		return timeorder.Layout{}, namespace.NoRelationOID(oid)

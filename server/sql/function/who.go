@@ -32,7 +32,7 @@ var fates = map[engine.Fate]string{
 func whoTook(s Session, c *Call, a []Value) (Set, error) {
 	oid := engine.OID(a[0].OID())
 	value := a[1].Int()
-	if _, err := s.SequenceState(oid); err != nil {
+	if _, err := s.Sequences().State(oid); err != nil {
 		return nil, err
 	}
 
@@ -61,7 +61,7 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 		return nil, err
 	}
 
-	at, err := s.SequenceState(oid)
+	at, err := s.Sequences().State(oid)
 	if err != nil {
 		return nil, err
 	}

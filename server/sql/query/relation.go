@@ -85,7 +85,7 @@ func (sc *sequenceScan) Next(row []pgtypes.Value) (bool, error) {
 	}
 
 	sc.done = true
-	st, err := sc.s.SequenceState(sc.r.oid)
+	st, err := sc.s.Sequences().State(sc.r.oid)
 	if err == nil {
 		err = guardDumpedPosition(sc.s, sc.r.oid, &st.LastValue, &st.IsCalled)
 	}
