@@ -54,6 +54,7 @@ func (l *locks) addWait(w wait) error {
 	}
 
 	l.waits[w.ownerID()] = w
+	l.waiting(w.ownerID())
 	return nil
 }
 

@@ -36,21 +36,21 @@ func (a *Allocator) mayServe(at time.Duration) bool {
 // unconfirmed reports whether the request w must wait for proof that this node is still the leader. Only requests
 // that read the sequence's position from memory need that proof.
 func (s *Sequence) unconfirmed(w *waiter) bool {
-	readsPosition := w.want == wantNext || (w.want == wantLock && !w.claimed)
+	readsPosition := w.want == wantNext || w.want == wantPosition || (w.want == wantLock && !w.claimed)
 	return readsPosition && !s.a.mayServe(w.at)
 }
 
 // awaitsLease reports whether the next request to be served is waiting for the leader lease to be renewed. It
-// ignores requests that are blocked by another session's lock.
+// ignores requests that are blocked by another session's lock or turn.
 func (s *Sequence) awaitsLease() bool {
 	w := s.firstUnblocked()
 	return w != nil && s.unconfirmed(w)
 }
 
-// firstUnblocked returns the first queued request that is not blocked by another session's lock, or nil.
+// firstUnblocked returns the first queued request that is not blocked by another session's lock or turn, or nil.
 func (s *Sequence) firstUnblocked() *waiter {
 	for _, w := range s.queue {
-		if !s.lockedOut(w) {
+		if !s.excluded(w) {
 			return w
 		}
 	}

@@ -45,14 +45,7 @@ func (l *ledger) setReceived(b boundary) {
 }
 
 // startOf returns the boundary after the value that precedes b, or the one before b if no bigint precedes it.
-func startOf(b sequence.Block) boundary {
-	previous := b.First - b.Increment
-	overflowed := (previous < b.First) != (b.Increment > 0)
-	if overflowed {
-		return boundary{value: b.First, after: false}
-	}
-	return boundary{value: previous, after: true}
-}
+func startOf(b sequence.Block) boundary { return boundaryOf(sequence.Before(b.First, b.Increment)) }
 
 // String implements fmt.Stringer.
 func (b boundary) String() string { return fmt.Sprintf("%d (is_called=%t)", b.value, b.after) }
