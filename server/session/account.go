@@ -9,6 +9,7 @@ import (
 	"seqd/server/sql/budget"
 	"seqd/server/sql/query"
 	"seqd/server/sql/routine"
+	"seqd/server/sql/setvals"
 )
 
 // A session does not charge and credit its objects one by one. It derives its footprint from its current state
@@ -46,7 +47,8 @@ type account struct {
 
 	definitions *definitions // See plan_cache.go; nil until first needed.
 
-	calls sequenceCalls // For statements without a scope.
+	calls   sequenceCalls  // For statements without a scope.
+	setvals setvals.Finder // See outlook.go.
 
 	running  query.Running   // Statements that are waiting for a user-defined function.
 	routines *routine.Runner // Nil until the session runs user-defined code.

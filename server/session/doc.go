@@ -28,6 +28,7 @@
 //
 //	sequences.go            the connection to package values
 //	sequence_calls.go       the sequence functions of a statement
+//	outlook.go              predicting whether a setval follows a read
 //	fastpath*               repeated calls of nextval
 //	rows.go, series.go      queries that only call nextval, and bypass the executor
 //	expect.go               one reservation for all sequences of a statement

@@ -8,6 +8,7 @@ import (
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
+	"seqd/server/sql/setvals"
 )
 
 // A session caches the plans of the texts and the shapes (see query.Shape) that its client repeats, and the analyzed
@@ -160,6 +161,7 @@ func (s *Session) dropPlans() {
 	}
 	if a := s.memory.Load(); a != nil {
 		a.definitions = nil
+		a.setvals = setvals.Finder{}
 	}
 }
 

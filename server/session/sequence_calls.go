@@ -3,8 +3,10 @@ package session
 import (
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
 	"seqd/server/session/setguard"
 	"seqd/server/session/values"
+	"seqd/server/sql/function"
 )
 
 // sequenceCalls makes the sequence calls of one statement. It implements query.Sequences; see that interface for the
@@ -20,7 +22,7 @@ type sequenceCalls struct {
 
 func (c *sequenceCalls) NextVal(oid engine.OID) (int64, error) {
 	if c.series != nil {
-		return c.series.next(c.s, oid)
+		return c.series.next(c, oid)
 	}
 	return c.next(values.Plain, oid)
 }
@@ -31,11 +33,30 @@ func (c *sequenceCalls) IdentityValue(oid engine.OID) (int64, error) {
 
 // next allocates one value.
 func (c *sequenceCalls) next(kind values.Kind, oid engine.OID) (int64, error) {
-	block, err := c.s.nextvals(kind, oid, 1)
+	block, err := c.allocate(kind, oid, 1)
 	if err == nil {
 		c.guard.Allocated(guardSession{c.s}, oid, block.First)
 	}
 	return block.First, err
+}
+
+// allocate allocates between 1 and n values, and notes them for a later setval of the statement.
+func (c *sequenceCalls) allocate(kind values.Kind, oid engine.OID, n uint64) (sequence.Block, error) {
+	caller := c.s.caller()
+	caller.Outlook = c.outlook(oid)
+
+	call := values.Call{Kind: kind, Sequence: oid, Count: n}
+	err := caller.RunWatched(&call)
+	return call.Block, err
+}
+
+// nextvalsOfQuery allocates between 1 and n values for a query that bypasses the executor. No setval can follow, unless
+// the query is part of a function.
+func (s *Session) nextvalsOfQuery(oid engine.OID, n uint64) (sequence.Block, error) {
+	if s.tx.frame != nil {
+		return s.account().calls.allocate(values.Plain, oid, n)
+	}
+	return s.nextvals(oid, n)
 }
 
 func (c *sequenceCalls) NextValRange(oid engine.OID, n int64) (first, last int64, err error) {
@@ -44,7 +65,6 @@ func (c *sequenceCalls) NextValRange(oid engine.OID, n int64) (first, last int64
 }
 
 func (c *sequenceCalls) CurrVal(oid engine.OID) (int64, error) {
-	c.s.sequenceReads++
 	value, err := c.s.caller().Currval(oid)
 	if err == nil {
 		c.s.excuseStaleness(oid)
@@ -53,29 +73,37 @@ func (c *sequenceCalls) CurrVal(oid engine.OID) (int64, error) {
 }
 
 func (c *sequenceCalls) LastVal() (int64, error) {
-	c.s.sequenceReads++
 	value, oid, err := c.s.caller().Lastval()
 	c.s.excuseStaleness(oid)
 	return value, err
 }
 
-func (c *sequenceCalls) State(oid engine.OID) (sequence.State, error) { return c.s.sequenceState(oid) }
+func (c *sequenceCalls) State(oid engine.OID) (sequence.State, error) {
+	caller := c.s.caller()
+	caller.Outlook = c.outlook(oid)
 
-// sequenceState returns the position of a sequence. The statement's output then waits until that is archived.
-func (s *Session) sequenceState(oid engine.OID) (sequence.State, error) {
-	s.sequenceReads++
-	at, err := s.caller().Position(oid)
-	s.noteRead(s.positionIndex(oid, at.Epoch))
-	return at.State, err
+	at, err := caller.Read(oid)
+	return c.s.reveal(oid, at), err
 }
 
-func (c *sequenceCalls) Reads() uint32 { return c.s.sequenceReads }
+// reveal returns a position that the statement has read. Its output then waits until that position is archived.
+func (s *Session) reveal(oid engine.OID, at engine.Position) sequence.State {
+	s.noteRead(s.positionIndex(oid, at.Epoch))
+	return at.State
+}
+
+func (c *sequenceCalls) BeginSetval(call function.Setval) {
+	c.s.sequences.BeginSetval(
+		&values.Argument{Sequence: call.Sequence, Repeatable: call.Repeatable, Constant: call.Constant})
+}
+
+func (c *sequenceCalls) EndSetval() { c.s.sequences.EndSetval() }
 
 func (c *sequenceCalls) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
 	s := c.s
 	to := sequence.State{LastValue: value, IsCalled: isCalled}
 	return value, c.set(oid, setguard.Change{Operation: "setval", To: to}, func() error {
-		if err := s.caller().Setval(valuesHost{&s.state}, oid, to); err != nil {
+		if err := s.caller().Setval(c.setter(), oid, to); err != nil {
 			return err
 		}
 		if err := s.finishSet(oid); err != nil || !s.loadsPosition() {
@@ -85,24 +113,10 @@ func (c *sequenceCalls) SetVal(oid engine.OID, value int64, isCalled bool) (int6
 	})
 }
 
-func (c *sequenceCalls) SetValAsRange(
-	oid engine.OID, value engine.SetvalArgument, isCalled bool,
-) (result int64, ok bool, err error) {
-	if _, err := c.check(oid, setguard.Change{Operation: "setval", Forward: true}); err != nil {
-		return 0, false, nil // SetVal reports the error.
-	}
-
-	result, ok, err = c.s.caller().SetvalAsRange(oid, value, isCalled)
-	if ok && c.scope != nil {
-		c.scope.forgetRecentReads()
-	}
-	return result, ok, err
-}
-
 func (c *sequenceCalls) Advance(oid engine.OID, value int64) (last int64, err error) {
 	s := c.s
 	err = c.set(oid, setguard.Change{Operation: "seqd.advance", Forward: true}, func() error {
-		last, err = s.caller().Advance(valuesHost{&s.state}, oid, value)
+		last, err = s.caller().Advance(c.setter(), oid, value)
 		if err != nil {
 			return err
 		}
@@ -111,6 +125,18 @@ func (c *sequenceCalls) Advance(oid engine.OID, value int64) (last int64, err er
 
 	return last, err
 }
+
+// setter implements values.Setter.
+type setter struct {
+	valuesHost
+	scope *statementScope // May be nil.
+}
+
+func (c *sequenceCalls) setter() setter { return setter{valuesHost{&c.s.state}, c.scope} }
+
+func (x setter) HasReadTables() bool { return x.scope != nil && x.scope.hasReadTables() }
+
+func (x setter) Warn(n *sqlstate.Error) { x.s.session.evaluator().Notice(n) }
 
 // finishSet is called after setval or seqd.advance has moved a sequence.
 func (s *Session) finishSet(oid engine.OID) error {
@@ -141,7 +167,15 @@ func (c *sequenceCalls) Skip(
 
 // set calls run, which changes the position of a sequence, unless the setval guard rejects that change.
 func (c *sequenceCalls) set(oid engine.OID, change setguard.Change, run func() error) error {
-	done, err := c.check(oid, change)
+	var g *setguard.Guard
+	if c.scope != nil {
+		g = c.scope.guardFor(oid)
+	}
+	if g == nil {
+		return run()
+	}
+
+	record, err := g.Check(guardSession{c.s}, oid, change)
 	if err != nil {
 		return err
 	}
@@ -149,23 +183,7 @@ func (c *sequenceCalls) set(oid engine.OID, change setguard.Change, run func() e
 		return err
 	}
 
-	done()
+	record()
+	c.scope.forgetRecentReads()
 	return nil
-}
-
-// check is the part of set before the change. The caller calls done once it has made the change.
-func (c *sequenceCalls) check(oid engine.OID, change setguard.Change) (done func(), err error) {
-	var g *setguard.Guard
-	if c.scope != nil {
-		g = c.scope.guardFor(oid)
-	}
-	if g == nil {
-		return func() {}, nil
-	}
-
-	record, err := g.Check(guardSession{c.s}, oid, change)
-	return func() {
-		record()
-		c.scope.forgetRecentReads()
-	}, err
 }

@@ -76,7 +76,7 @@ func (r *seriesRows) allocate(n uint64) (_ sequence.Block, err error) {
 		}
 	}
 
-	return r.session.nextvals(values.Plain, r.oid, n)
+	return r.session.nextvalsOfQuery(r.oid, n)
 }
 
 // Next implements query.Rows.
@@ -153,9 +153,9 @@ type seriesBlock struct {
 }
 
 // next returns the value for one call.
-func (c *seriesBlock) next(s *Session, oid engine.OID) (_ int64, err error) {
+func (c *seriesBlock) next(calls *sequenceCalls, oid engine.OID) (_ int64, err error) {
 	if c.unused == 0 || oid != c.oid {
-		c.block, err = s.nextvals(values.Plain, oid, min(max(c.due, 1), seriesBatch))
+		c.block, err = calls.allocate(values.Plain, oid, min(max(c.due, 1), seriesBatch))
 		if err != nil {
 			return 0, err
 		}

@@ -49,7 +49,7 @@ func TestSetvalRunsAsRange(t *testing.T) {
 			c.must(in)
 
 			got := connect(t, addr).exec("SELECT last_value || ' ' || is_called FROM s")
-			if want := []string{"10 true"}; !slices.Equal(got, want) {
+			if want := []string{"11 false"}; !slices.Equal(got, want) {
 				t.Errorf("got the position %q, want %q", got, want)
 			}
 		})

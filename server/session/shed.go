@@ -4,6 +4,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/budget"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/setvals"
 )
 
 // This file implements what a session does when its node is short of memory. Package budget chooses the session.
@@ -100,6 +101,7 @@ func (s *Session) dropCaches() {
 	}
 
 	a.definitions = nil
+	a.setvals = setvals.Finder{}
 	a.routines.DropCache()
 	if s.indexesDroppable() {
 		a.indexes.Clear()

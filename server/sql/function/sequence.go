@@ -18,17 +18,25 @@ type Sequences interface {
 	LastVal() (int64, error)
 	// State returns the position of a sequence. It does not check privileges.
 	State(seq engine.OID) (sequence.State, error)
+	// BeginSetval is called before the other arguments of a setval are evaluated, and EndSetval after its last attempt.
+	BeginSetval(Setval)
+	EndSetval()
+	// SetVal implements setval. If the call is repeatable, the error can be engine.ErrRepeatSetval.
 	SetVal(seq engine.OID, value int64, isCalled bool) (int64, error)
-	// SetValAsRange runs setval(seq, value(nextval(seq)), isCalled) atomically. If ok is false and there is no error, the
-	// caller must call NextVal and SetVal instead.
-	SetValAsRange(seq engine.OID, value engine.SetvalArgument, isCalled bool) (result int64, ok bool, err error)
-	// Reads counts the session's calls of CurrVal, LastVal, State and SequenceUses. It can wrap around.
-	Reads() uint32
 	// Advance implements seqd.advance.
 	Advance(seq engine.OID, value int64) (int64, error)
 	// Skip makes a sequence of any kind skip values on behalf of the named function, and returns its last_value. It
 	// does not check privileges. If atCommit is set, the skip can wait for the commit, and a rollback then undoes it.
 	Skip(function string, seq engine.OID, count engine.SkipCount, atCommit bool) (int64, error)
+}
+
+// Setval describes a call of setval.
+type Setval struct {
+	Sequence engine.OID
+	// Repeatable means that one call of nextval is the only side effect of the other arguments.
+	Repeatable bool
+	// Constant means that the value is written in the statement.
+	Constant bool
 }
 
 func init() {

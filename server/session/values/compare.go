@@ -1,0 +1,182 @@
+package values
+
+import (
+	"errors"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+)
+
+// A setval that follows a read of the same sequence in its statement is a compare-and-set. If the sequence is still at
+// the position that the statement has seen, the effect is PostgreSQL's. Otherwise the first matching row decides:
+//
+//	1. The new position is before the reading.        The client means to go back, so nothing is compared.
+//	2. It claims no value that the session lacks.     Leave the position alone.
+//	3. The arguments can be evaluated again.          Do that; see Argument.
+//	4. It is behind the sequence; no table was read.  Fail with 40001 (serialization_failure).
+//	5. Anything else: a block, or a harmless jump.    Move only forward, and warn.
+//
+// Invariant: except in row 1, such a setval never moves a sequence back over a value that another session has received.
+
+// comparedWith returns the reading that a setval compares the position with, or nil if it is unconditional.
+func (s *Caller) comparedWith(seq *engine.Sequence, to sequence.State) *reading {
+	r := s.State.watch.find(seq.OID)
+	if r == nil || !r.seen || sequence.MovesBackward(to, r.floor, seq.Params.Increment) {
+		return nil
+	}
+	if a := s.State.watch.argumentOf(seq.OID); !r.direct && a != nil && a.Constant {
+		return nil // The statement has not read the position, and has not used its cached value either.
+	}
+
+	return r
+}
+
+// KeepsValues reports whether a setval would compare the position, and would not go back before the value that the
+// statement has seen last. It cannot then make the sequence repeat a value, however far other sessions have moved it.
+func (s *Caller) KeepsValues(seq *engine.Sequence, to sequence.State) bool {
+	r := s.comparedWith(seq, to)
+	return r != nil && !sequence.MovesBackward(to, r.latest, seq.Params.Increment)
+}
+
+// claims reports whether the client may use the values up to a position, which the session has not received.
+func (r *reading) claims(p sequence.Params, to sequence.State) bool {
+	if to.LastValue == r.latest.LastValue && r.latest.IsCalled {
+		return false // The value is the one that the statement has received or read, as in a raise.
+	}
+
+	isNextValue := r.at.IsCalled && !to.IsCalled && sequence.Before(to.LastValue, p.Increment).Same(r.at)
+	return sequence.MovesBackward(r.at, to, p.Increment) && !isNextValue
+}
+
+// compareAndSet is the part of setShared for a setval that follows the reading r. It returns engine.ErrRepeatSetval in
+// row 3.
+func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to sequence.State) error {
+	p := seq.Params
+	claims := r.claims(p, to)
+	if r.spare && !claims {
+		return nil
+	}
+
+	q := engine.Swap{From: r.at, To: to}
+	if r.allocated {
+		q.Limit = engine.MaxSwap // After a mere read, a move forward is more likely a jump than a block.
+	}
+
+	var size uint64
+	a := s.State.watch.argumentOf(seq.OID)
+	repeats := claims && a.mayRepeat(r)
+	if repeats {
+		size = a.rangeSize(seq, r, to)
+		q.Spare = a.spareSize(size)
+	}
+
+	result, err := s.swap(h, r, seq, q)
+	if err != nil {
+		return err
+	}
+
+	now := result.At
+	switch {
+	case result.Outcome != engine.SwapConflict:
+		r.at = to
+		r.latest = to
+		return nil
+	case !claims:
+		return s.moveForward(r.entry, seq, now, now)
+	case repeats:
+		a.repeat(size, result)
+		return engine.ErrRepeatSetval
+	case sequence.MovesBackward(to, now, p.Increment) && !h.HasReadTables():
+		return engine.ErrConcurrentUpdate().
+			WithDetail("Sequence \"%s\" has moved from %d to %d since this statement read it. Setting it to %d could repeat values that other sessions have received.",
+				seq.Name, r.at.LastValue, now.LastValue, to.LastValue).
+			WithHint("Retry the transaction. To take a block of IDs without conflicts, call seqd.nextval_range.")
+	}
+
+	if err := s.moveForward(r.entry, seq, now, to); err != nil {
+		return err
+	}
+
+	h.Warn(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" has moved since this statement read it", seq.Name).
+		WithDetail("Other sessions may have received the values between %d and %d, so do not use them as a block. setval has not moved the sequence backward.",
+			r.at.LastValue, now.LastValue).
+		WithHint("To take a block of IDs, call seqd.nextval_range. To continue after a value, call seqd.advance."))
+	return nil
+}
+
+// swap sets the position if it is still q.From, in memory or with a commit. Unless it fails or reports a conflict, the
+// position has been set.
+func (s *Caller) swap(h Setter, r *reading, seq *engine.Sequence, q engine.Swap) (result engine.SwapResult, err error) {
+	e := r.entry
+	if sequence.MovesBackward(q.To, r.own, seq.Params.Increment) { // Others got values between the statement's reads.
+		at, err := s.sharedPosition(e)
+		return engine.SwapResult{Outcome: engine.SwapConflict, At: at.State}, err
+	}
+
+	result.Outcome = engine.SwapInLog
+	if !s.isSuspended(seq) {
+		result, err = s.swapInMemory(r, q)
+	}
+
+	for err == nil && result.Outcome == engine.SwapInLog {
+		var epoch uint64
+		epoch, err = s.proposeIf(e, q.To, engine.Comparison{From: q.From})
+		h.AuditSetval(seq, e.handle, q.To, epoch, err)
+		if err == nil {
+			s.State.watch.setTurn(r, 0) // The leader has ended it.
+		}
+		if !errors.Is(err, engine.ErrMoved) {
+			return result, s.clientError(err)
+		}
+
+		result, err = s.swapInMemory(r, q) // The answer has the new position, and the spare range.
+	}
+
+	return result, err
+}
+
+// swapInMemory sends a request to the leader, and audits the values of a successful one.
+func (s *Caller) swapInMemory(r *reading, q engine.Swap) (engine.SwapResult, error) {
+	e := r.entry
+	defer s.Host.ShowLeaderWait(e.oid)()
+
+	s.Host.Yield()
+	result, err := e.handle.Swap(s.Interrupt, uint64(s.PID), q)
+	if err != nil {
+		return result, s.clientError(err)
+	}
+
+	if result.Outcome != engine.SwapInLog {
+		s.State.watch.setTurn(r, 0) // The leader has ended it.
+	}
+	if result.Outcome == engine.Swapped && result.Block.Increment != 0 && e.audited {
+		e.handle.Took(s.PID, result.Block)
+	}
+
+	return result, nil
+}
+
+// moveForward moves a sequence from the position now to a later one, but never backward. Like every setval, it
+// invalidates the cached values even if the position stays the same.
+func (s *Caller) moveForward(e *entry, seq *engine.Sequence, now, to sequence.State) error {
+	if !sequence.MovesBackward(now, to, seq.Params.Increment) {
+		if seq.Uncached() && !s.isSuspended(seq) {
+			return nil
+		}
+		to = sequence.State{LastValue: now.LastValue, IsCalled: now.IsCalled}
+	}
+
+	_, err := s.proposeIf(e, to, engine.Comparison{Forward: true})
+	return s.clientError(err)
+}
+
+// isSuspended reports whether a sequence lacks anything. seqd.resume accepts only a committed setval as evidence.
+func (s *Caller) isSuspended(seq *engine.Sequence) bool {
+	return s.View.Catalog.Missing(s.database(s.View.Catalog), seq, nil).Cause() != ""
+}
+
+// proposeIf is like propose, for a position with a comparison.
+func (s *Caller) proposeIf(e *entry, to sequence.State, c engine.Comparison) (epoch uint64, err error) {
+	return s.commit(e, func() (uint64, error) { return e.handle.CompareAndSet(s.Interrupt, uint64(s.PID), to, c) })
+}

@@ -1,0 +1,220 @@
+package values
+
+import (
+	"seqd/engine"
+	"seqd/engine/sequence"
+)
+
+// Applications compute the argument of setval from the same sequence: to take a block of IDs, to raise the sequence, or
+// to give a value back. This file notes which position a statement has seen, so that compare.go can compare it.
+//
+// Invariant: every read of a shared position by a statement that can call setval is noted, whatever the Outlook says.
+
+// watch holds what the running statement of the client has seen. That includes its functions and triggers.
+type watch struct {
+	first     reading // Most statements use only one sequence.
+	more      map[engine.OID]*reading
+	arguments []*Argument // The calls of setval whose arguments are being evaluated, outermost first.
+	turns     []*reading  // The readings that have a turn, oldest first.
+}
+
+// reading is what a statement has seen of one sequence.
+type reading struct {
+	entry *entry
+	seen  bool // The following fields are set.
+
+	// Three positions, in the order in which the sequence reaches them:
+	floor sequence.State // A setval before this one is meant to go back.
+	own   sequence.State // No other session has a value between this one and the next.
+	at    sequence.State // The exact position, unless another session has used the sequence since.
+
+	// latest is the position of the value or the row that the statement has received last. Unlike at, it excludes the
+	// values that the session has cached.
+	latest sequence.State
+	// start is the position before the latest allocation, and argument the Argument that has made it, or nil.
+	start    sequence.State
+	argument *Argument
+
+	allocated bool // The session has moved the sequence to at, with nextval.
+	direct    bool // The statement has not only used the session cache, which says nothing about the position.
+	spare     bool // The latest allocation has used Argument.spare, which ends with at.
+	used      bool // A setval has followed, so the next read starts again.
+
+	// See turn.go for these fields.
+	turn  uint64
+	scope scope
+}
+
+// find returns the reading of a sequence, or nil. w may be nil.
+func (w *watch) find(oid engine.OID) *reading {
+	switch {
+	case w == nil || w.first.entry == nil:
+		return nil
+	case w.first.entry.oid == oid:
+		return &w.first
+	}
+
+	return w.more[oid]
+}
+
+// watching returns the statement's watch, which it creates on first use.
+func (t *State) watching() *watch {
+	if t.watch == nil {
+		t.watch = new(watch)
+	}
+	return t.watch
+}
+
+// readingOf returns the reading of a sequence, which it creates on first use.
+func (t *State) readingOf(e *entry) *reading {
+	w := t.watching()
+	r := w.find(e.oid)
+	switch {
+	case r != nil:
+	case w.first.entry == nil:
+		r = &w.first
+	default:
+		if w.more == nil {
+			w.more = map[engine.OID]*reading{}
+		}
+		r = new(reading)
+		w.more[e.oid] = r
+	}
+
+	r.entry = e
+	return r
+}
+
+// EndStatement must be called when a statement of the client has ended. It ends the statement's turns. A setval in a
+// later statement compares nothing.
+func (t *State) EndStatement(pid uint32) {
+	if w := t.watch; w != nil && w.first.entry != nil {
+		t.EndTurns(pid)
+		w.first = reading{}
+		w.more = nil
+	}
+}
+
+// forget discards the reading and the turn of a sequence, which the session is about to move regardless of them.
+func (t *State) forget(pid uint32, oid engine.OID) {
+	if r := t.watch.find(oid); r != nil {
+		t.endTurn(pid, r)
+		*r = reading{entry: r.entry}
+	}
+}
+
+// RunWatched is like Run, for a statement that can call setval. The call must not be Keyed.
+func (s *Caller) RunWatched(c *Call) error {
+	c.watched = true
+	if err := s.Run(c); err != nil {
+		return err
+	}
+
+	if c.private == nil && c.entry.permutation == nil {
+		s.noteAllocation(c)
+	}
+	return nil
+}
+
+// noteAllocation adds the result of a call to the reading of its sequence.
+func (s *Caller) noteAllocation(c *Call) {
+	e := c.entry
+	r := s.State.readingOf(e)
+	increment := c.Block.Increment
+	start := sequence.Before(c.Block.First, increment)
+	latest := sequence.State{LastValue: c.Block.Last, IsCalled: true}
+
+	a := s.State.watch.argumentOf(e.oid)
+	spare := a != nil && a.lent && a.spare.First == c.Block.First
+	at := latest
+	switch {
+	case spare:
+		at.LastValue = a.spare.Last
+	case e.cached && c.Kind.usesCache():
+		at.LastValue = e.cache.Last
+	}
+
+	switch {
+	case !r.seen || r.used:
+		r.restart(start, at)
+	case c.cached && r.allocated && !sequence.MovesBackward(start, r.own, increment):
+		// The statement has fetched these values itself.
+	case !c.cached && s.directlyFollows(r, c.Block.First):
+		r.own = earlier(r.own, start, increment) // A CYCLE sequence may have wrapped around.
+		r.at = at
+	default:
+		r.own = start
+		r.at = at
+	}
+
+	r.floor = earlier(r.floor, start, increment)
+	r.latest = latest
+	r.start = start
+	r.argument = a
+	r.allocated = true
+	r.direct = r.direct || !c.cached || r.turn != 0
+	r.spare = spare
+}
+
+// restart begins a reading again, and keeps its turn.
+func (r *reading) restart(floor, at sequence.State) {
+	*r = reading{entry: r.entry, turn: r.turn, scope: r.scope, seen: true, floor: floor, own: floor, at: at}
+}
+
+// directlyFollows reports whether v is the next value after the position that the statement has seen.
+func (s *Caller) directlyFollows(r *reading, v int64) bool {
+	seq := s.sequenceIn(s.View.Catalog, r.entry.oid)
+	if seq == nil {
+		return false
+	}
+
+	next, _, err := sequence.Reserve(seq.Params, r.at, 1)
+	return err == nil && next.First == v
+}
+
+// earlier returns the position that a sequence reaches first.
+func earlier(a, b sequence.State, increment int64) sequence.State {
+	if sequence.MovesBackward(a, b, increment) {
+		return a
+	}
+	return b
+}
+
+// Read is like Position, for a statement that can call setval.
+func (s *Caller) Read(oid engine.OID) (engine.Position, error) {
+	return s.position(oid, func(e *entry) (engine.Position, error) {
+		at, err := s.readInTurn(e)
+		if seq := s.sequenceIn(s.View.Catalog, e.oid); err == nil && seq != nil {
+			s.noteRead(e, at.State, seq.Params.Increment)
+		}
+		return at, err
+	})
+}
+
+// noteRead adds a position that the statement has read to the reading of its sequence.
+func (s *Caller) noteRead(e *entry, at sequence.State, increment int64) {
+	// To make the sequence return last_value next is a peek, and not a move back.
+	floor := sequence.State{LastValue: at.LastValue}
+	if !at.IsCalled {
+		floor = sequence.Before(at.LastValue, increment)
+	}
+
+	r := s.State.readingOf(e)
+	switch {
+	case !r.seen || r.used:
+		r.restart(floor, at)
+	case r.allocated:
+		// A block starts at its nextval, whatever the statement reads afterward.
+	case !r.at.Same(at):
+		r.own = floor
+		r.at = at
+	}
+
+	r.floor = earlier(r.floor, floor, increment)
+	r.latest = at
+	r.direct = true
+
+	if a := s.State.watch.argumentOf(e.oid); a != nil {
+		a.reads = true
+	}
+}

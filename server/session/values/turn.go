@@ -1,0 +1,174 @@
+package values
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/sequence"
+)
+
+// A statement that is likely to call setval takes a turn when it reads the position (see engine.TurnAction), so that
+// the comparison succeeds. A wrong guess in this file costs time or causes a conflict, but never repeats a value.
+
+// Outlook says whether a setval may follow a read of a sequence. The zero value means that none is expected.
+type Outlook struct {
+	// Scope identifies the statement, or the call of a function, that may call setval. Each gets one turn, and another
+	// after each setval, so that a long statement cannot keep delaying other sessions.
+	Scope uint64
+	// Computed means that the value is not a constant, and so may depend on the result of nextval.
+	Computed bool
+}
+
+// scope is the code that has asked for a turn: the arguments of a setval, or else Outlook.Scope.
+type scope struct {
+	argument *Argument
+	call     uint64
+}
+
+// maxTurns is the number of turns that a session has at once. A query of pg_sequences could otherwise stop all
+// sequences.
+const maxTurns = 4
+
+// wantsTurn reports whether a read of a sequence asks for a new turn. Only one read in each scope does.
+func (s *Caller) wantsTurn(r *reading, isNextval bool) bool {
+	w, e := s.State.watch, r.entry
+	a := w.argumentOf(e.oid)
+
+	next := scope{argument: a}
+	switch {
+	case a == nil && s.Outlook.Scope == 0:
+		return false
+	case a == nil && !isNextval && len(w.turns) >= maxTurns:
+		return false
+	case a == nil:
+		next.call = s.Outlook.Scope
+	case a.Repeatable && !a.needsTurn:
+		// The first attempt delays no other session, unless its setval needs a commit anyway.
+		if seq := s.sequenceIn(s.View.Catalog, e.oid); seq == nil || seq.Uncached() {
+			return false
+		}
+	}
+
+	// Only a role that may call setval can delay others.
+	if r.scope == next || s.View.ReadOnly || s.checkPrivilege(e, acl.Update) != nil {
+		return false
+	}
+
+	r.scope = next
+	return true
+}
+
+// startWatched is the part of start for a watched call. It returns false if the call needs an ordinary request.
+func (s *Caller) startWatched(c *Call) (handled bool, err error) {
+	r := s.State.readingOf(c.entry)
+	if c.Kind == Range {
+		return false, nil
+	}
+	if s.lend(s.State.watch.argumentOf(c.entry.oid), c) {
+		return true, nil
+	}
+
+	// An ordinary request on a follower is part of a batch, which would wait for the session's own turn.
+	do := engine.TurnContinue
+	switch {
+	case c.size > 1:
+		s.State.endTurn(s.PID, r)
+		return false, nil
+	case s.wantsTurn(r, true /* isNextval */):
+		do = engine.TurnNext
+	case r.turn == 0:
+		return false, nil
+	}
+
+	result, err := s.turn(r, do)
+	c.Block = result.Block
+	c.epoch = result.At.Epoch
+	return true, err
+}
+
+// cacheIsLatest is called before a watched call uses the session cache. A block must not start at a cached value if
+// other sessions have received later ones. If the statement may take a block, cacheIsLatest therefore takes a turn, and
+// discards the cache unless it ends at the exact position. It returns false if it has done so.
+func (s *Caller) cacheIsLatest(c *Call) (bool, error) {
+	e := c.entry
+	mayTakeBlock := s.Outlook.Computed
+	if a := s.State.watch.argumentOf(e.oid); a != nil {
+		mayTakeBlock = !a.Repeatable || a.needsTurn // A first attempt can be repeated instead.
+	}
+	if !mayTakeBlock || c.private != nil {
+		return true, nil
+	}
+
+	r := s.State.readingOf(e)
+	if !s.wantsTurn(r, true /* isNextval */) {
+		return true, nil
+	}
+
+	result, err := s.turn(r, engine.TurnRead)
+	if err != nil {
+		return false, err
+	}
+	if result.At.State.Same(sequence.State{LastValue: e.cache.Last, IsCalled: true}) {
+		return true, nil
+	}
+
+	e.discard(s.PID, engine.SkippedBySetval)
+	if r.turn == 0 {
+		r.scope = scope{} // The allocation asks again, and so bypasses the node cache.
+	}
+	return false, nil
+}
+
+// readInTurn is like sharedPosition, but also takes a turn if a setval may follow.
+func (s *Caller) readInTurn(e *entry) (engine.Position, error) {
+	r := s.State.readingOf(e)
+	if _, _, skips := s.View.Tx.PendingSkip(e.oid); skips || !s.wantsTurn(r, false /* isNextval */) {
+		return s.sharedPosition(e)
+	}
+
+	s.Host.Yield()
+	result, err := s.turn(r, engine.TurnRead)
+	return result.At, err
+}
+
+// turn executes an action on the leader, and notes which turn the session has afterward.
+func (s *Caller) turn(r *reading, do engine.TurnAction) (engine.TurnResult, error) {
+	w := s.State.watch
+	if r.turn == 0 && len(w.turns) >= maxTurns {
+		s.State.endTurn(s.PID, w.turns[0])
+	}
+
+	result, err := r.entry.handle.Turn(s.Interrupt, uint64(s.PID), do)
+	if err != nil {
+		return result, s.clientError(err)
+	}
+
+	w.setTurn(r, result.Turn)
+	return result, nil
+}
+
+// setTurn notes the number of the turn that the session has for a reading, or 0.
+func (w *watch) setTurn(r *reading, turn uint64) {
+	w.turns = slices.DeleteFunc(w.turns, func(other *reading) bool { return other == r })
+	if turn != 0 {
+		w.turns = append(w.turns, r)
+	}
+	r.turn = turn
+}
+
+// endTurn ends the turn for a reading, if there is one.
+func (t *State) endTurn(pid uint32, r *reading) {
+	if r.turn != 0 {
+		r.entry.handle.EndTurn(uint64(pid), r.turn)
+		t.watch.setTurn(r, 0)
+	}
+}
+
+// EndTurns ends the session's turns. It is called before the statement sleeps or commits. The leader itself ends them
+// if the session waits for a lock.
+func (t *State) EndTurns(pid uint32) {
+	for t.watch != nil && len(t.watch.turns) > 0 {
+		t.endTurn(pid, t.watch.turns[0])
+	}
+}
