@@ -24,6 +24,7 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 
 	g := logtest.New(seed)
 	g.Objects = true
+	g.Comparisons = true
 	rng := rand.New(rand.NewPCG(seed, 9))
 
 	add := func(to *[]*raft.Log, index uint64, e codec.Entry) {

@@ -28,6 +28,8 @@ type Generator struct {
 	DeleteRequests bool
 	// Offline enables commands on offline sequences. These commands require log format 9.
 	Offline bool
+	// Comparisons enables SetVal commands with a Comparison. These commands require log format 14.
+	Comparisons bool
 }
 
 // New returns a generator. The same seed always produces the same log.
@@ -86,7 +88,11 @@ func (g *Generator) command() engine.Command {
 		return g.commit(known)
 
 	case 3:
-		return &engine.SetVal{ID: g.pick(known), State: g.state()}
+		c := &engine.SetVal{ID: g.pick(known), State: g.state()}
+		if g.Comparisons && g.rng.IntN(3) > 0 {
+			c.Compare = g.comparison(c.ID)
+		}
+		return c
 
 	case 4:
 		c := &engine.Release{}
@@ -108,6 +114,21 @@ func (g *Generator) command() engine.Command {
 		}
 		return c
 	}
+}
+
+// comparison returns a Comparison for a sequence, which usually holds.
+func (g *Generator) comparison(id engine.SequenceID) *engine.Comparison {
+	pos, _ := g.store.Position(id)
+	c := &engine.Comparison{From: pos.State, Forward: g.rng.IntN(2) == 0}
+	if g.rng.IntN(2) == 0 {
+		c.From = g.state()
+		c.Exact = []engine.ReleaseItem{{ID: id, Epoch: g.epoch(id), State: c.From, Seen: pos.Serial}}
+	}
+	if g.rng.IntN(4) == 0 {
+		c.From = g.state()
+	}
+
+	return c
 }
 
 func (g *Generator) sequences() []*engine.Sequence {
