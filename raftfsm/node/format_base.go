@@ -12,8 +12,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node writes only engine.BaseFormat, but the data of an old release begins with an older format. Four rules keep
-// the rest of the code from ever meeting a node that does not support BaseFormat:
+// A node writes nothing older than engine.BaseFormat, but the data of an old release begins with an older format. Four
+// rules keep the rest of the code from ever meeting a node that does not support BaseFormat:
 //
 //  1. A leader logs BaseFormat before it proposes anything else. It has applied the older entries by then, under their
 //     own rules. It does not wait for members that are down.

@@ -187,17 +187,19 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation,
 			"a join request must contain a node ID and an address")
 	}
+
+	if !n.membership.lock(ctx.Done()) {
+		return peer.JoinReply{}, context.Cause(ctx)
+	}
+	defer n.membership.unlock()
+
+	// The lock keeps raiseFormat from changing the format until the node is a member.
 	if format := n.fsm.Format(); uint64(r.Version) < format {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
 			"node %s supports only data formats up to %d, but the cluster uses format %d",
 			peer.Name(r.ID, r.Addr), r.Version, format).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
-
-	if !n.membership.lock(ctx.Done()) {
-		return peer.JoinReply{}, context.Cause(ctx)
-	}
-	defer n.membership.unlock()
 
 	var founded time.Time
 	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
