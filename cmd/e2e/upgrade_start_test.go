@@ -192,8 +192,8 @@ func TestUpgradeOfAlmostBlankCluster(t *testing.T) {
 	}
 }
 
-// TestUpgradeKeepsSettings upgrades a cluster that has the settings from the manual of 1.1.0. It then goes back, and
-// upgrades again.
+// TestUpgradeKeepsSettings upgrades two nodes of a cluster that has the settings from the manual of 1.1.0. It then goes
+// back, and upgrades all nodes.
 func TestUpgradeKeepsSettings(t *testing.T) {
 	old := previousForTest(t)
 
@@ -215,7 +215,7 @@ func TestUpgradeKeepsSettings(t *testing.T) {
 	next := int64(1)
 
 	for _, binary := range []string{thisBuild, old} {
-		for i, n := range nodes {
+		for i, n := range nodes[:2] {
 			must.OK(t, n.Stop())
 			n.serve(binary, flags...)
 			n.wantIDs(ids[i])
@@ -240,47 +240,77 @@ func TestUpgradeKeepsSettings(t *testing.T) {
 	}
 }
 
-// TestGoingBackRaisesNoAlarm runs both releases in turn on a standalone server that this build has created. Release
-// 1.1.0 does not renew the file by which this build recognizes a copy.
+// TestGoingBackRaisesNoAlarm runs both releases in turn on one node of a cluster that has not switched. Release 1.1.0
+// does not renew the file by which this build recognizes a copy.
 func TestGoingBackRaisesNoAlarm(t *testing.T) {
 	old := previousForTest(t)
 
-	n := newInstallation(t)
-	seqdserver.RunForTest(t, "init", "--data-dir", n.dir, "--listen", n.addr)
-	ids := n.ids()
+	nodes, join := newInstallations(t, 3)
+	flags := []string{join, "--bootstrap-expect=3"}
+	for _, n := range nodes {
+		n.launch(old, flags...)
+	}
 
-	backAndUp := func(onOld func()) {
+	n := nodes[0]
+	must.OK(t, n.AwaitReady())
+	awaitHealth(t, n.peer, 0, "healthy: all 3 nodes")
+	sqltest.Run(t, n.DSN(), "CREATE SEQUENCE s")
+	ids := n.ids()
+	next := int64(1)
+
+	install := func(binary string) {
 		t.Helper()
-		n.serve(old, "--existing-cluster")
-		onOld()
+		n.serve(binary, append(flags, "--existing-cluster")...)
+		n.wantIDs(ids)
+		awaitHealth(t, n.peer, 0, "healthy: all 3 nodes")
+		next = n.nextFrom(next)
+		if alarm := copyAlarm.FindString(n.Tail()); alarm != "" {
+			t.Errorf("false alarm: %s", alarm)
+		}
+	}
+
+	for _, binary := range []string{thisBuild, old, thisBuild} {
+		must.OK(t, n.Stop())
+		install(binary)
+	}
+
+	for _, binary := range []string{old, thisBuild} {
+		seqdserver.RunForTest(t, "cluster", "snapshot", "--node", n.peer)
+		must.OK(t, n.Kill9())
+		install(binary)
+	}
+}
+
+var copyAlarm = regexp.MustCompile(`.*\b(WARN|ERROR)\b.*\b(copy|copied|original)\b.*`)
+
+// TestStandaloneServerCannotGoBack checks that release 1.1.0 rejects the directory of a standalone server that this
+// build has created or started, and leaves it usable.
+func TestStandaloneServerCannotGoBack(t *testing.T) {
+	old := previousForTest(t)
+
+	// The cluster is unused, but seqd init has created it, so it must not count as empty.
+	created := newInstallation(t)
+	seqdserver.RunForTest(t, "init", "--data-dir", created.dir, "--listen", created.addr)
+
+	upgraded := newInstallation(t)
+	upgraded.serve(old)
+	sqltest.Run(t, upgraded.DSN(), "CREATE SEQUENCE s")
+	must.OK(t, upgraded.Stop())
+	upgraded.serve(thisBuild)
+	must.OK(t, upgraded.Stop())
+
+	for _, n := range []*installation{created, upgraded} {
+		ids := n.ids()
+		n.launch(old, "--existing-cluster")
+		wantTooNew(t, n.AwaitReady())
 
 		n.serve(thisBuild, "--existing-cluster")
 		n.wantIDs(ids)
 		awaitHealth(t, n.peer, 0, "healthy")
+		if alarm := copyAlarm.FindString(n.Tail()); alarm != "" {
+			t.Errorf("false alarm: %s", alarm)
+		}
 	}
-
-	// The cluster is still unused, but seqd init has created it, so it does not count as empty.
-	backAndUp(func() { must.OK(t, n.Stop()) })
-	sqltest.Run(t, n.DSN(), "CREATE SEQUENCE s")
-	next := n.nextFrom(1)
-
-	must.OK(t, n.Stop())
-	backAndUp(func() {
-		next = n.nextFrom(next)
-		must.OK(t, n.Stop())
-	})
-	next = n.nextFrom(next)
-	if alarm := regexp.MustCompile(`.*\b(WARN|ERROR)\b.*`).FindString(n.Tail()); alarm != "" {
-		t.Errorf("false alarm: %s", alarm)
-	}
-
-	must.OK(t, n.Kill9())
-	backAndUp(func() {
-		next = n.nextFrom(next)
-		sqltest.Run(t, n.DSN(), "CHECKPOINT")
-		must.OK(t, n.Kill9())
-	})
-	n.nextFrom(next)
 }
 
 // TestEarlierNodesCreateNoCluster starts two empty nodes of 1.1.0 beside a waiting one. They would create a cluster as
@@ -299,7 +329,14 @@ func TestEarlierNodesCreateNoCluster(t *testing.T) {
 	}
 	waiting.wantRefusal(waiting.dir + " is empty")
 
+	// The new cluster has the newest format, so the other nodes can join it only after an upgrade.
 	must.OK(t, waiting.Init())
+	for i, n := range nodes[:2] {
+		n.wantRefusal("supports only data formats up to 13")
+		must.OK(t, n.Stop())
+		n.launch(thisBuild, join, "--node-id", seqdserver.NodeID(i))
+	}
+
 	for _, n := range nodes {
 		must.OK(t, n.AwaitReady())
 		n.wantIDs(storedIDs{waiting.ids().Cluster, n.ids().Node})
@@ -313,39 +350,30 @@ func TestEarlierNodesCreateNoCluster(t *testing.T) {
 func TestGrowingBesideBlankNode(t *testing.T) {
 	old := previousForTest(t)
 
-	for name, binary := range map[string]string{"it stays on 1.1.0": old, "it is upgraded": thisBuild} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+	nodes, join := newInstallations(t, 2)
+	used, blank := nodes[0], nodes[1]
+	used.serve(old)
+	blank.serve(old)
+	sqltest.Run(t, used.DSN(), "CREATE SEQUENCE s")
+	next := used.nextFrom(1)
+	ids := used.ids()
 
-			nodes, join := newInstallations(t, 2)
-			used, blank := nodes[0], nodes[1]
-			used.serve(old)
-			blank.serve(old)
-			sqltest.Run(t, used.DSN(), "CREATE SEQUENCE s")
-			next := used.nextFrom(1)
-			ids := used.ids()
+	must.OK(t, used.Stop())
+	used.launch(thisBuild, join)
 
-			must.OK(t, used.Stop())
-			used.launch(thisBuild, join)
-
-			// A node of 1.1.0 does not report that it is blank, so the other way must be mentioned, with its condition.
-			err := used.AwaitReady()
-			advice, _, _ := strings.Cut(fmt.Sprint(err), "Only if that cluster has the data that your clients need")
-			if !strings.Contains(advice, "To keep this node's data, stop all nodes of that cluster, move their data") ||
-				strings.Contains(advice, used.dir) {
-				t.Fatalf("got %v, want the advice to keep this node's data", err)
-			}
-
-			must.OK(t, blank.Stop())
-			if binary == old { // This build treats a blank directory as empty.
-				must.OK(t, os.Rename(blank.dir, blank.dir+".aside"))
-			}
-
-			blank.launch(binary, join)
-			used.serve(thisBuild, join)
-			must.OK(t, blank.AwaitReady())
-			used.wantIDs(ids)
-			blank.nextFrom(next)
-		})
+	// A node of 1.1.0 does not report that it is blank, so the other way must be mentioned, with its condition.
+	err := used.AwaitReady()
+	advice, _, _ := strings.Cut(fmt.Sprint(err), "Only if that cluster has the data that your clients need")
+	if !strings.Contains(advice, "To keep this node's data, stop all nodes of that cluster, move their data") ||
+		strings.Contains(advice, used.dir) {
+		t.Fatalf("got %v, want the advice to keep this node's data", err)
 	}
+
+	must.OK(t, blank.Stop())
+	// Release 1.1.0 cannot join, because the other server has switched. This build treats a blank directory as empty.
+	blank.launch(thisBuild, join)
+	used.serve(thisBuild, join)
+	must.OK(t, blank.AwaitReady())
+	used.wantIDs(ids)
+	blank.nextFrom(next)
 }

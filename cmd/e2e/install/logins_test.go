@@ -79,7 +79,7 @@ func loginsAfterUpgrade(s *site) {
 
 	s.expectLogins("secret", onSocket)
 
-	s.output(db1, "sudo "+dpkg+" --install earlier.deb")
+	s.goBack()
 	s.expect(db1, "sudo seqd health", "healthy: …\n")
 	s.expectRemoteLogins()
 
@@ -105,6 +105,22 @@ func loginsAfterUpgrade(s *site) {
 
 	s.expectLogins("secret", onSocket)
 	s.expectRemoteLogins()
+}
+
+// goBack takes a standalone service back to the release that installRelease has installed, as the manual describes. It
+// ends the hold by hand, instead of with the manual's last command.
+func (s *site) goBack() {
+	steps := section(s.t, "docs/upgrading.md", "Going back")
+	for _, step := range steps[:len(steps)-1] {
+		for _, line := range step.Commands {
+			if strings.HasPrefix(line, "sudo dpkg ") {
+				line = "sudo " + dpkg + " --install earlier.deb"
+			}
+			s.enter(s.nodes[0], line)
+		}
+	}
+
+	s.endHold()
 }
 
 // expectLogins logs in to db1 as the superuser, with three OS users, on the socket and over TCP. Only the listed logins
