@@ -25,22 +25,31 @@ func startServer(t *testing.T) testServer {
 	t.Helper()
 
 	p := newProbe(t)
-	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
-	s, err := sessiontest.StartWrapped(logger, func(b session.Backend) session.Backend {
+	s := startWrapped(t, func(b session.Backend) session.Backend {
 		p.Backend = b
 		return p
 	})
+	t.Cleanup(p.answerAll) // It runs before the server is closed.
+
+	return testServer{s, p}
+}
+
+// startWrapped starts a server with the backend that wrap returns, and closes it when the test ends.
+func startWrapped(t *testing.T, wrap func(session.Backend) session.Backend) *sessiontest.Server {
+	t.Helper()
+
+	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	s, err := sessiontest.StartWrapped(logger, wrap)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		p.answerAll()
 		if err := s.Close(); err != nil {
 			t.Errorf("stopping the server: %v", err)
 		}
 	})
 
-	return testServer{s, p}
+	return s
 }
 
 // messages is a group of messages that a client sends in one write.

@@ -42,11 +42,8 @@ func (c *sequenceCalls) next(kind values.Kind, oid engine.OID) (int64, error) {
 
 // allocate allocates between 1 and n values, and notes them for a later setval of the statement.
 func (c *sequenceCalls) allocate(kind values.Kind, oid engine.OID, n uint64) (sequence.Block, error) {
-	caller := c.s.caller()
-	caller.Outlook = c.outlook(oid)
-
 	call := values.Call{Kind: kind, Sequence: oid, Count: n}
-	err := caller.RunWatched(&call)
+	err := c.reader(new(values.Caller), oid).RunWatched(&call)
 	return call.Block, err
 }
 
@@ -79,11 +76,18 @@ func (c *sequenceCalls) LastVal() (int64, error) {
 }
 
 func (c *sequenceCalls) State(oid engine.OID) (sequence.State, error) {
-	caller := c.s.caller()
-	caller.Outlook = c.outlook(oid)
-
-	at, err := caller.Read(oid)
+	at, err := c.reader(new(values.Caller), oid).Read(oid)
 	return c.s.reveal(oid, at), err
+}
+
+func (c *sequenceCalls) Saw(oid engine.OID, at sequence.State) {
+	c.reader(new(values.Caller), oid).Saw(oid, at)
+}
+
+// reader initializes a Caller for a read of a sequence. The argument lets it stay on the stack.
+func (c *sequenceCalls) reader(caller *values.Caller, oid engine.OID) *values.Caller {
+	caller.Outlook = c.outlook(oid)
+	return c.s.initCaller(caller)
 }
 
 // reveal returns a position that the statement has read. Its output then waits until that position is archived.

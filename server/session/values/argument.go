@@ -66,7 +66,7 @@ func (w *watch) argumentOf(oid engine.OID) *Argument {
 
 // mayRepeat reports whether another evaluation would replace the reading. a may be nil.
 func (a *Argument) mayRepeat(r *reading) bool {
-	return a != nil && a.Repeatable && r.argument == a && !r.used && a.conflicts < maxConflicts
+	return a != nil && a.Repeatable && r.argument == a && a.conflicts < maxConflicts
 }
 
 // rangeSize returns the number of values from the nextval up to a position, or 0 if a range cannot replace them.

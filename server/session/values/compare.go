@@ -171,6 +171,21 @@ func (s *Caller) moveForward(e *entry, seq *engine.Sequence, now, to sequence.St
 	return s.clientError(err)
 }
 
+// leavePredecessor is called before a setval follows its sequence to a successor. If the statement has read the
+// predecessor, its value says nothing about the successor, so the setval must be repeated or fail.
+func (s *Caller) leavePredecessor(predecessor engine.OID, successor *engine.Sequence) error {
+	r := s.State.watch.find(predecessor)
+	if r == nil || !r.seen {
+		return nil
+	}
+	if !s.State.watch.argumentOf(predecessor).mayRepeat(r) {
+		return errDropped(successor.Name)
+	}
+
+	s.State.forget(s.PID, predecessor)
+	return engine.ErrRepeatSetval
+}
+
 // isSuspended reports whether a sequence lacks anything. seqd.resume accepts only a committed setval as evidence.
 func (s *Caller) isSuspended(seq *engine.Sequence) bool {
 	return s.View.Catalog.Missing(s.database(s.View.Catalog), seq, nil).Cause() != ""

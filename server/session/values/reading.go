@@ -105,11 +105,15 @@ func (t *State) forget(pid uint32, oid engine.OID) {
 
 // RunWatched is like Run, for a statement that can call setval. The call must not be Keyed.
 func (s *Caller) RunWatched(c *Call) error {
+	a := s.State.watch.argumentOf(c.Sequence)
 	c.watched = true
 	if err := s.Run(c); err != nil {
 		return err
 	}
 
+	if a != nil {
+		a.Sequence = c.entry.oid // The call may have followed its sequence to a successor.
+	}
 	if c.private == nil && c.entry.permutation == nil {
 		s.noteAllocation(c)
 	}
@@ -184,16 +188,35 @@ func earlier(a, b sequence.State, increment int64) sequence.State {
 func (s *Caller) Read(oid engine.OID) (engine.Position, error) {
 	return s.position(oid, func(e *entry) (engine.Position, error) {
 		at, err := s.readInTurn(e)
-		if seq := s.sequenceIn(s.View.Catalog, e.oid); err == nil && seq != nil {
-			s.noteRead(e, at.State, seq.Params.Increment)
+		if err == nil {
+			s.noteRead(e, at.State)
 		}
 		return at, err
 	})
 }
 
+// Saw notes a shared position that the statement has found in the statistics. They list all sequences, so it does that
+// only if a setval is expected.
+func (s *Caller) Saw(oid engine.OID, at sequence.State) {
+	expected := s.Outlook.Scope != 0 || s.State.watch.argumentOf(oid) != nil
+	if _, _, skips := s.View.Tx.PendingSkip(oid); !expected || skips || s.private(oid) != nil {
+		return
+	}
+
+	if e, err := s.entryFor(oid); err == nil {
+		s.noteRead(e, at)
+	}
+}
+
 // noteRead adds a position that the statement has read to the reading of its sequence.
-func (s *Caller) noteRead(e *entry, at sequence.State, increment int64) {
+func (s *Caller) noteRead(e *entry, at sequence.State) {
+	seq := s.sequenceIn(s.View.Catalog, e.oid)
+	if seq == nil {
+		return
+	}
+
 	// To make the sequence return last_value next is a peek, and not a move back.
+	increment := seq.Params.Increment
 	floor := sequence.State{LastValue: at.LastValue}
 	if !at.IsCalled {
 		floor = sequence.Before(at.LastValue, increment)

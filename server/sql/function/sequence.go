@@ -18,6 +18,8 @@ type Sequences interface {
 	LastVal() (int64, error)
 	// State returns the position of a sequence. It does not check privileges.
 	State(seq engine.OID) (sequence.State, error)
+	// Saw reports a position that the statement has received in another way than from State.
+	Saw(seq engine.OID, at sequence.State)
 	// BeginSetval is called before the other arguments of a setval are evaluated, and EndSetval after its last attempt.
 	BeginSetval(Setval)
 	EndSetval()

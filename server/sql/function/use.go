@@ -77,6 +77,7 @@ func statSequences(s Session, c *Call, _ []Value) (Set, error) {
 		row[0], row[1] = pgtypes.NewText(schema.Name), pgtypes.NewText(seq.Name)
 
 		if all || s.Allow(seq.OID, acl.Usage|acl.Select) == nil {
+			s.Sequences().Saw(seq.OID, u.Position.State)
 			roomOf(s, db, seq, &u, row[2:7])
 			if archived, err := s.PositionArchived(seq.OID, u.Position.Epoch); err != nil {
 				return Value{}, false, err

@@ -1,0 +1,426 @@
+package values_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/sequence"
+	"seqd/server/session/values"
+)
+
+// newSetter returns a session whose role may call setval on "s". The sequence has returned the values up to 10.
+func newSetter(t *testing.T, cache int64) *session {
+	s := newSession(t, cache)
+	s.grant(acl.Usage | acl.Update)
+	s.elsewhere(10)
+	return s
+}
+
+func (s *session) id() engine.SequenceID {
+	return engine.SequenceID{Database: s.database, Sequence: s.seq}
+}
+
+// elsewhere lets another session allocate n values of "s".
+func (s *session) elsewhere(n uint64) {
+	_, _, err := s.node.Backend.Sequence(s.id()).NextRange(s.t.Context(), 2, n, false)
+	s.must(err)
+}
+
+// overtake lets another session allocate n values before each of the next few swaps.
+func (s *session) overtake(times int, n uint64) {
+	for range times {
+		s.node.beforeSwaps = append(s.node.beforeSwaps, func() { s.elsewhere(n) })
+	}
+}
+
+// alter commits another session's change to the definition of "s".
+func (s *session) alter(edit func(*engine.Sequence)) {
+	s.change(func(tx *engine.Tx) error {
+		seq := *named(tx)
+		edit(&seq)
+		return tx.AlterSequence(&seq, engine.Definition{Params: seq.Params, State: s.stored().State}, s.stored())
+	})
+}
+
+func (s *session) stored() engine.Position {
+	pos, _ := s.node.Replicated(s.id())
+	return pos
+}
+
+// position returns last_value, followed by "f" unless is_called is set.
+func (s *session) position() string {
+	if at := s.stored().State; !at.IsCalled {
+		return fmt.Sprint(at.LastValue, "f")
+	}
+	return fmt.Sprint(s.stored().State.LastValue)
+}
+
+// nextval and lastValue read "s" in a statement that can call setval.
+func (s *session) nextval() int64 {
+	c := s.call(values.Plain)
+	s.must(s.caller().RunWatched(c))
+	return c.Block.First
+}
+
+func (s *session) lastValue() int64 {
+	at, err := s.caller().Read(s.seq)
+	s.must(err)
+	return at.State.LastValue
+}
+
+// setvalOf runs a setval as the executor does, and returns its outcome.
+func (s *session) setvalOf(a values.Argument, value func() int64, isCalled bool) string {
+	a.Sequence = s.seq
+	s.state.BeginSetval(&a)
+	defer s.state.EndSetval()
+
+	for {
+		v := value()
+		err := s.caller().Setval(s, s.seq, sequence.State{LastValue: v, IsCalled: isCalled})
+		if err != engine.ErrRepeatSetval {
+			return outcome(v, err)
+		}
+	}
+}
+
+// sum runs the statement setval(s, nextval(s) + k).
+func (s *session) sum(k int64) string {
+	defer s.state.EndStatement(1)
+	return s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return s.nextval() + k }, true)
+}
+
+// TestOutcomes runs each form alone, and then with another session that receives five values between the two calls.
+func TestOutcomes(t *testing.T) {
+	nextval, lastValue := (*session).nextval, (*session).lastValue
+
+	for name, c := range map[string]struct {
+		read       func(*session) int64 // nextval returns 11, and last_value 10.
+		offset     int64
+		isCalled   bool
+		readTables bool
+		alone      string // The position afterward.
+		overtaken  string // The result, the position and the number of warnings.
+	}{
+		"back before nextval":        {nextval, -2, true, false, "9", "9 9 0"},
+		"back to the previous value": {nextval, -1, false, false, "10f", "10 10f 0"},
+		"back before last_value":     {lastValue, -1, true, false, "9", "9 9 0"},
+
+		"peek":                  {nextval, -1, true, false, "10", "10 16 0"},
+		"peek, not called":      {nextval, 0, false, false, "11f", "11 16 0"},
+		"peek at last_value":    {lastValue, 0, false, false, "10f", "10 15 0"},
+		"raise by nextval":      {nextval, 0, true, false, "11", "11 16 0"},
+		"raise by last_value":   {lastValue, 0, true, false, "10", "10 15 0"},
+		"raise to the next one": {lastValue, 1, false, false, "11f", "11 15 0"},
+
+		"block behind":            {nextval, 3, true, false, "14", "40001 16 0"},
+		"one value by last_value": {lastValue, 1, true, false, "11", "40001 15 0"},
+		"just behind":             {nextval, 5, false, false, "16f", "40001 16 0"},
+
+		"behind, after a table": {nextval, 3, true, true, "14", "14 16 1"},
+		"level":                 {nextval, 5, true, false, "16", "16 16 1"},
+		"ahead":                 {nextval, 99, true, false, "110", "110 110 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSetter(t, 1)
+			s.readTables = c.readTables
+			v := c.read(s) + c.offset
+			s.expect(fmt.Sprint(v, " ", c.alone, " 0"), s.setval(v, c.isCalled), s.position(), fmt.Sprint(s.warnings))
+
+			s = newSetter(t, 1)
+			s.readTables = c.readTables
+			v = c.read(s) + c.offset
+			s.elsewhere(5)
+			s.expect(c.overtaken, s.setval(v, c.isCalled), s.position(), fmt.Sprint(s.warnings))
+		})
+	}
+}
+
+func TestSetvalInLaterStatementIsUnconditional(t *testing.T) {
+	s := newSetter(t, 1)
+	v := s.nextval()
+	s.state.EndStatement(1)
+	s.elsewhere(50)
+	s.expect("14 14", s.setval(v+3, true), s.position())
+}
+
+func TestOnlyAnAllocationAvoidsTheCommit(t *testing.T) {
+	for name, c := range map[string]struct {
+		cache   int64
+		set     func(*session)
+		commits bool
+	}{
+		"block":             {1, func(s *session) { s.sum(engine.MaxSwap) }, false},
+		"raise":             {1, func(s *session) { s.setval(s.lastValue(), true) }, false},
+		"jump":              {1, func(s *session) { s.sum(engine.MaxSwap + 1) }, true},
+		"jump after a read": {1, func(s *session) { s.setval(s.lastValue()+5, true) }, true},
+		"peek":              {1, func(s *session) { s.sum(-1) }, true},
+		"CACHE":             {5, func(s *session) { s.sum(99) }, true},
+		"overtaken raise with CACHE": {5, func(s *session) {
+			s.overtake(1, 5)
+			s.expect("10 15", s.setval(s.lastValue(), true), s.position())
+		}, true},
+	} {
+		s := newSetter(t, c.cache)
+		before := s.stored().Epoch
+		c.set(s)
+		if commits := s.stored().Epoch != before; commits != c.commits {
+			t.Errorf("%s: got commits=%t", name, commits)
+		}
+	}
+}
+
+func TestConflictJustBeforeTheCommit(t *testing.T) {
+	s := newSetter(t, 1)
+	s.node.beforeCommit = func() { s.elsewhere(5) }
+	s.expect("10 16", s.sum(-1), s.position())
+
+	// The last row must not go back either, if the sequence passes the value meanwhile.
+	s = newSetter(t, 1)
+	v := s.nextval()
+	s.elsewhere(5)
+	s.node.beforeCommit = func() { s.elsewhere(500) }
+	s.expect("110 516", s.setval(v+99, true), s.position())
+}
+
+func TestSeveralCallsInOneStatement(t *testing.T) {
+	t.Run("values between two reads stay taken", func(t *testing.T) {
+		s := newSetter(t, 1)
+		first := s.nextval()
+		s.elsewhere(1)
+		s.nextval()
+		s.expect("11 13", s.setval(first, true), s.position())
+	})
+
+	t.Run("own values can be given back", func(t *testing.T) {
+		s := newSetter(t, 1)
+		before := s.lastValue()
+		s.nextval()
+		s.nextval()
+		s.expect("10 10", s.setval(before, true), s.position())
+	})
+
+	t.Run("a block starts at its nextval", func(t *testing.T) {
+		s := newSetter(t, 1)
+		v := s.nextval()
+		s.elsewhere(50)
+		s.lastValue()
+		s.expect("40001 61", s.setval(v+9, true), s.position())
+	})
+
+	t.Run("a raise after a nextval", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.nextval()
+		s.elsewhere(50)
+		s.expect("61 61 0", s.setval(s.lastValue(), true), s.position(), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("a second setval is compared too", func(t *testing.T) {
+		s := newSetter(t, 1)
+		v := s.nextval()
+		s.expect("20 30", s.setval(v+9, true), s.setval(v+19, true))
+		s.elsewhere(50)
+		s.expect("40001 80", s.setval(v+29, true), s.position())
+	})
+
+	t.Run("a block after a wraparound", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.alter(func(seq *engine.Sequence) { seq.Params.Max, seq.Params.Cycle = 11, true })
+		s.nextval()
+		v := s.nextval()
+		s.expect("3 3", s.setval(v+2, true), s.position())
+		s.elsewhere(7)
+
+		s.nextval()
+		v = s.nextval()
+		s.elsewhere(5)
+		s.expect("40001 6", s.setval(v+2, true), s.position())
+	})
+
+	t.Run("the session's own advance is no conflict", func(t *testing.T) {
+		s := newSetter(t, 1)
+		v := s.nextval()
+		s.expect("50", outcome(s.caller().Advance(s, s.seq, 50)))
+		s.expect("20 20", s.setval(v+9, true), s.position())
+	})
+}
+
+func TestRepeatedArguments(t *testing.T) {
+	t.Run("a spare range needs no turn", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.change(func(tx *engine.Tx) error { return tx.Put(engine.AuditLabel(s.seq)) })
+		s.overtake(9, 5)
+		s.expect("116 116 116 0", s.sum(99), s.position(), s.currval(), fmt.Sprint(s.node.turns))
+		s.expect("11-11 18-116 17-17", s.node.audited...)
+	})
+
+	t.Run("a large block gets one once its size is known", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.overtake(9, 5)
+		s.expect("10000022 10000022 0", s.sum(9_999_999), s.position(), fmt.Sprint(s.node.turns))
+	})
+
+	t.Run("a jump to a constant gets none", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.overtake(2, 5)
+		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return max(s.nextval(), 5000) }, true)
+		s.expect("5000 5000 1", got, s.position(), fmt.Sprint(s.node.turns))
+	})
+
+	t.Run("the last values are not used up", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.alter(func(seq *engine.Sequence) { seq.Params.Max = 110 })
+		s.overtake(1, 5)
+		s.expect("22003 17", s.sum(99), s.position())
+	})
+
+	t.Run("the attempts are limited", func(t *testing.T) {
+		s := newSetter(t, 5)
+		s.overtake(99, 200)
+		s.expect("40001", s.sum(99))
+	})
+
+	t.Run("with another increment", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.node.beforeSwaps = []func(){func() {
+			s.alter(func(seq *engine.Sequence) { seq.Params.Increment = 3 })
+			s.elsewhere(1)
+		}}
+		s.expect("26 0", s.sum(9), fmt.Sprint(s.warnings))
+	})
+}
+
+func TestCachedValues(t *testing.T) {
+	// The session has 12 to 30 in its cache, and another session has the values up to 50.
+	withStaleCache := func(t *testing.T) *session {
+		s := newSetter(t, 20)
+		s.next(values.Plain)
+		s.elsewhere(20)
+		return s
+	}
+
+	t.Run("a block within the cache", func(t *testing.T) {
+		s := withStaleCache(t)
+		s.expect("21 50 51", s.sum(9), s.position(), s.next(values.Plain))
+	})
+
+	t.Run("a block beyond the cache", func(t *testing.T) {
+		s := withStaleCache(t)
+		s.expect("150 150", s.sum(99), s.position())
+	})
+
+	t.Run("a block after a read", func(t *testing.T) {
+		s := withStaleCache(t)
+		s.lastValue()
+		s.expect("150 150", s.sum(99), s.position())
+	})
+
+	t.Run("a function skips the cache", func(t *testing.T) {
+		s := withStaleCache(t)
+		s.outlook = values.Outlook{Scope: 1, Computed: true}
+		s.expect("150 150 1", s.setval(s.nextval()+99, true), s.position(), fmt.Sprint(s.node.turns))
+	})
+
+	t.Run("unless it is alone", func(t *testing.T) {
+		s := newSetter(t, 20)
+		s.next(values.Plain)
+		s.outlook = values.Outlook{Scope: 1, Computed: true}
+		s.expect("111 111", s.setval(s.nextval()+99, true), s.position())
+	})
+
+	t.Run("a constant is not compared", func(t *testing.T) {
+		s := withStaleCache(t)
+		s.outlook = values.Outlook{Scope: 1}
+		s.expect("12", fmt.Sprint(s.nextval()))
+		s.expect("15 15", s.setvalOf(values.Argument{Constant: true}, func() int64 { return 15 }, true), s.position())
+	})
+}
+
+func TestTurns(t *testing.T) {
+	expected := values.Outlook{Scope: 1, Computed: true}
+	for name, c := range map[string]struct {
+		run  func(*session)
+		want string // The number of turns, and whether one is left.
+	}{
+		"one for each scope": {func(s *session) {
+			s.lastValue()
+			s.nextval()
+			s.node.turn = 0 // It lapses.
+			s.nextval()
+			s.nextval()
+		}, "1 false"},
+		"one more for another scope": {func(s *session) {
+			s.nextval()
+			s.outlook.Scope++
+			s.nextval()
+		}, "2 true"},
+		"one more after a setval": {func(s *session) {
+			s.setval(s.nextval()+9, true)
+			s.nextval()
+		}, "2 true"},
+		"a move back ends it": {func(s *session) { s.setval(s.nextval()-5, true) }, "1 false"},
+		"the statement ends it": {func(s *session) {
+			s.nextval()
+			s.state.EndStatement(1)
+		}, "1 false"},
+		"none for the plain sum": {func(s *session) { s.sum(9) }, "0 false"},
+		"none without UPDATE": {func(s *session) {
+			s.grant(acl.Usage)
+			s.nextval()
+		}, "0 false"},
+		"none in a read-only transaction": {func(s *session) {
+			s.view.ReadOnly = true
+			s.lastValue()
+		}, "0 false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSetter(t, 1)
+			s.outlook = expected
+			c.run(s)
+			s.expect(c.want, fmt.Sprint(s.node.turns, s.node.turn != 0))
+		})
+	}
+}
+
+func TestBlockOfRecreatedSequence(t *testing.T) {
+	recreate := func(s *session) func() {
+		return func() {
+			s.recreate()
+			s.grant(acl.Usage | acl.Update)
+		}
+	}
+
+	s := newSetter(t, 1)
+	s.node.before = recreate(s)
+	s.expect("10 11", s.sum(9), s.next(values.Plain))
+
+	s = newSetter(t, 1)
+	s.node.beforeSwaps = []func(){recreate(s)}
+	s.expect("10 11", s.sum(9), s.next(values.Plain))
+
+	s = newSetter(t, 1)
+	s.node.beforeSwaps = []func(){recreate(s)}
+	s.expect("42P01 1", s.setval(s.nextval()+9, true), s.next(values.Plain))
+}
+
+func TestBlockAfterDeferredSkip(t *testing.T) {
+	s := newSetter(t, 1)
+	s.begin()
+
+	eighty := func(*engine.Sequence, sequence.State) (uint64, error) { return 80, nil }
+	s.expect("90", outcome(s.caller().Skip(s.seq, eighty, true /* atCommit */)))
+	s.expect("95 105 0", s.setval(s.lastValue()+5, true), s.sum(9), fmt.Sprint(s.warnings))
+}
+
+func TestBlockIsChargedAsOneValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Second) // Let the goroutine that distributes the quota exit.
+
+		s := newSetter(t, 1)
+		s.view.Rate = 2
+		s.expect("110 210 "+canceled, s.sum(99), s.sum(99), s.next(values.Plain))
+	})
+}
