@@ -47,8 +47,11 @@ type account struct {
 
 	definitions *definitions // See plan_cache.go; nil until first needed.
 
-	calls   sequenceCalls  // For statements without a scope.
-	setvals setvals.Finder // See outlook.go.
+	calls sequenceCalls // For expressions that are not part of a plan.
+	// plain is the evaluator of the plans that need no scope, and plainCalls makes their sequence calls.
+	plain      evaluator
+	plainCalls sequenceCalls
+	setvals    setvals.Finder // See outlook.go.
 
 	running  query.Running   // Statements that are waiting for a user-defined function.
 	routines *routine.Runner // Nil until the session runs user-defined code.
@@ -71,7 +74,10 @@ func (s *Session) account() *account {
 	}
 
 	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.identity.Login().OID))}
-	a.calls.s = s
+	a.calls = sequenceCalls{s: s}
+	a.plainCalls = sequenceCalls{s: s, unwatched: true}
+	a.plain = evaluator{s: s, calls: &a.plainCalls}
+
 	a.SetSuperuser(s.identity.Login().Superuser)
 	a.message.Reset(a.SessionAccount)
 	s.memory.Store(a)

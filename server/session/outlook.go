@@ -7,8 +7,11 @@ import (
 	"seqd/server/sql/setvals"
 )
 
-// outlook returns whether a setval may follow a read of a sequence. The innermost function that may call one decides,
-// or else the client's statement.
+// statementNumber is the values.Outlook.Scope of the client's statement. Calls of functions have higher numbers.
+const statementNumber = 1
+
+// outlook returns whether a setval may follow a read of a sequence. Of the running functions and the client's
+// statement, the one with the greatest effect decides, and of those the innermost.
 func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 	s := c.s
 	var plan *query.Plan
@@ -17,7 +20,7 @@ func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 	}
 
 	frame := s.tx.frame
-	if frame == nil && !mayCallSetval(plan) {
+	if frame == nil && (plan == nil || !plan.MaySetval()) {
 		return values.Outlook{}
 	}
 
@@ -27,33 +30,24 @@ func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 		return values.Outlook{}
 	}
 
+	var best values.Outlook
 	for {
 		effect := s.effectOfPlan(plan, seq)
-		scope := uint64(1)
+		scope := uint64(statementNumber)
 		if frame != nil {
 			effect = max(effect, setvals.EffectOn(seq, s.setvalsOf(frame)))
-			scope += frame.number
+			scope = frame.number
 		}
 
-		if effect != setvals.None {
-			return values.Outlook{Scope: scope, Computed: effect == setvals.Computed}
+		if effect > best.Effect {
+			best = values.Outlook{Scope: scope, Effect: effect}
 		}
-		if frame == nil {
-			return values.Outlook{}
+		if frame == nil || effect == setvals.Computed {
+			return best
 		}
 
 		plan, frame = frame.caller.plan, frame.outer
 	}
-}
-
-// mayCallSetval reports whether a plan, which may be nil, calls setval or runs user-defined code.
-func mayCallSetval(plan *query.Plan) bool {
-	if plan == nil {
-		return false
-	}
-
-	calls, functions := plan.Setvals()
-	return len(calls) > 0 || len(functions) > 0
 }
 
 // effectOfPlan returns what a plan, which may be nil, and its functions can do to a sequence.
@@ -64,8 +58,12 @@ func (s *Session) effectOfPlan(plan *query.Plan, seq *engine.Sequence) setvals.E
 
 	calls, functions := plan.Setvals()
 	effect := setvals.EffectOn(seq, calls)
-	for _, oid := range functions {
-		effect = max(effect, setvals.EffectOn(seq, s.setvalFinder().InFunction(s.Meter(), oid)))
+	for _, f := range functions {
+		own := setvals.EffectOn(seq, s.setvalFinder().InFunction(s.Meter(), f.OID))
+		if f.Conditional {
+			own = min(own, setvals.Possible)
+		}
+		effect = max(effect, own)
 	}
 
 	return effect

@@ -15,9 +15,11 @@ import (
 // Invariant: every function that sets a position goes through the method set.
 type sequenceCalls struct {
 	s      *Session
-	scope  *statementScope // Nil if the statement has none. The other fields are then unused.
+	scope  *statementScope // Nil if the statement has none. The next two fields are then unused.
 	guard  setguard.Guard
 	series *seriesBlock // Nil unless the statement is an executedSeries.
+
+	unwatched bool // No setval can follow, so reads need not be noted.
 }
 
 func (c *sequenceCalls) NextVal(oid engine.OID) (int64, error) {
@@ -43,6 +45,11 @@ func (c *sequenceCalls) next(kind values.Kind, oid engine.OID) (int64, error) {
 // allocate allocates between 1 and n values, and notes them for a later setval of the statement.
 func (c *sequenceCalls) allocate(kind values.Kind, oid engine.OID, n uint64) (sequence.Block, error) {
 	call := values.Call{Kind: kind, Sequence: oid, Count: n}
+	if c.unwatched {
+		err := c.s.caller().Run(&call)
+		return call.Block, err
+	}
+
 	err := c.reader(new(values.Caller), oid).RunWatched(&call)
 	return call.Block, err
 }
@@ -76,6 +83,10 @@ func (c *sequenceCalls) LastVal() (int64, error) {
 }
 
 func (c *sequenceCalls) State(oid engine.OID) (sequence.State, error) {
+	if c.unwatched {
+		return c.s.sequenceState(oid)
+	}
+
 	at, err := c.reader(new(values.Caller), oid).Read(oid)
 	return c.s.reveal(oid, at), err
 }
@@ -88,6 +99,12 @@ func (c *sequenceCalls) Saw(oid engine.OID, at sequence.State) {
 func (c *sequenceCalls) reader(caller *values.Caller, oid engine.OID) *values.Caller {
 	caller.Outlook = c.outlook(oid)
 	return c.s.initCaller(caller)
+}
+
+// sequenceState returns the position of a sequence, and does not note it for a setval.
+func (s *Session) sequenceState(oid engine.OID) (sequence.State, error) {
+	at, err := s.caller().Position(oid)
+	return s.reveal(oid, at), err
 }
 
 // reveal returns a position that the statement has read. Its output then waits until that position is archived.
@@ -133,14 +150,18 @@ func (c *sequenceCalls) Advance(oid engine.OID, value int64) (last int64, err er
 // setter implements values.Setter.
 type setter struct {
 	valuesHost
-	scope *statementScope // May be nil.
+	c *sequenceCalls
 }
 
-func (c *sequenceCalls) setter() setter { return setter{valuesHost{&c.s.state}, c.scope} }
+func (c *sequenceCalls) setter() setter { return setter{valuesHost{&c.s.state}, c} }
 
-func (x setter) HasReadTables() bool { return x.scope != nil && x.scope.hasReadTables() }
+func (x setter) HasReadTables() bool { return x.c.scope != nil && x.c.scope.hasReadTables() }
 
-func (x setter) Warn(n *sqlstate.Error) { x.s.session.evaluator().Notice(n) }
+func (x setter) Reveal(oid engine.OID, epoch uint64) {
+	x.c.s.reveal(oid, engine.Position{Epoch: epoch})
+}
+
+func (x setter) Warn(n *sqlstate.Error) { x.c.s.notice(n) }
 
 // finishSet is called after setval or seqd.advance has moved a sequence.
 func (s *Session) finishSet(oid engine.OID) error {

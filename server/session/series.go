@@ -40,6 +40,7 @@ func (s *Session) openSeries(p *portal, series *query.NextvalSeries) (query.Rows
 
 	scope := s.newScope(p.stmt.plan)
 	scope.calls.series = block
+	scope.calls.unwatched = !s.maySetval(p.stmt.plan)
 	rows, err := p.stmt.plan.Open(&scope.evaluator, p.args)
 	if err != nil {
 		return nil, err

@@ -81,11 +81,14 @@ func startRival(t *testing.T) (*client, *rival) {
 		CREATE FUNCTION deep_set(v bigint) RETURNS bigint RETURN my_set(v);
 		CREATE FUNCTION sum_of(seq text, n int) RETURNS bigint LANGUAGE plpgsql
 			AS 'BEGIN RETURN setval(seq, nextval(seq) + n); END';
+		CREATE FUNCTION wrap() RETURNS bigint LANGUAGE plpgsql
+			AS 'DECLARE v bigint := nextval(''s''); BEGIN IF v > 999 THEN PERFORM my_set(100); END IF; RETURN v; END';
 		CREATE FUNCTION size() RETURNS int STABLE RETURN 10;
 		CREATE FUNCTION extend() RETURNS trigger LANGUAGE plpgsql
 			AS 'BEGIN PERFORM setval(''s'', NEW.id + 10); RETURN NEW; END';
 		CREATE TABLE blocks (id bigint DEFAULT nextval('s'));
 		CREATE TRIGGER extend BEFORE INSERT ON blocks FOR EACH ROW EXECUTE FUNCTION extend();
+		CREATE TABLE checked (id bigint DEFAULT nextval('s') CHECK (my_set(id + 10) > 0));
 		CREATE TABLE sums (id bigint DEFAULT setval('s', nextval('s') + 10));
 		CREATE VIEW v AS SELECT setval('s', nextval('s') + 10)`)
 	c.exec("SELECT nextval('s')")
@@ -118,6 +121,8 @@ func TestEveryReadIsCompared(t *testing.T) {
 		"SELECT setval('s', (SELECT nextval('s')) + 10)":                                         failed,
 		"SELECT setval('s', v + 10) FROM nextval('s') v":                                         failed,
 		"SELECT setval('s', my_next() + 10)":                                                     failed,
+		"SELECT setval('s', max(nextval('s')) + 10)":                                             failed,
+		"INSERT INTO checked DEFAULT VALUES":                                                     "40001 0 52 0",
 		"SELECT deep_set(nextval('s') + 10)":                                                     failed,
 		"SELECT nextval('s'), setval('s', 12)":                                                   failed,
 		"INSERT INTO blocks DEFAULT VALUES":                                                      failed,
@@ -167,6 +172,15 @@ func TestTurnEndsBeforeWaits(t *testing.T) {
 	c, b := startRival(t)
 	c.start(query("DO 'BEGIN PERFORM nextval(''s''); PERFORM pg_sleep(60); PERFORM my_set(5); END'"))
 	eventually(t, "the turn has ended", func() bool { return b.turns.Load() == 1 && !b.held.Load() })
+
+	// A function's turn ends when it returns, unless its caller needs one too.
+	for sql, want := range map[string]int32{"SELECT wrap(), wrap()": 2, "SELECT my_set(wrap() + wrap())": 1} {
+		c, b = startRival(t)
+		c.exec(sql)
+		if b.turns.Load() != want {
+			t.Errorf("%s: got %d turns, want %d", sql, b.turns.Load(), want)
+		}
+	}
 
 	c, b = startRival(t)
 	c.exec("INSERT INTO t SELECT CASE WHEN nextval('s') > 99 THEN my_set(5) END")

@@ -18,7 +18,7 @@ type Argument struct {
 
 	conflicts int    // Number of attempts that have failed.
 	size      uint64 // The result of rangeSize in the previous attempt.
-	reads     bool   // The evaluation has read the position other than by nextval.
+	reads     bool   // The evaluation has read the position after its nextval, and would see the spare range.
 	needsTurn bool   // The next attempt takes a turn.
 
 	// spare is a range that the session has allocated for the next attempt, whose nextval returns the first value.

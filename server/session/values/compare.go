@@ -39,29 +39,39 @@ func (s *Caller) KeepsValues(seq *engine.Sequence, to sequence.State) bool {
 	return r != nil && !sequence.MovesBackward(to, r.latest, seq.Params.Increment)
 }
 
-// claims reports whether the client may use the values up to a position, which the session has not received.
-func (r *reading) claims(p sequence.Params, to sequence.State) bool {
-	if to.LastValue == r.latest.LastValue && r.latest.IsCalled {
+// from returns the position that a setval was computed from, as far as the session can tell.
+func (r *reading) from(p sequence.Params, to sequence.State) sequence.State {
+	withinOwn := !sequence.MovesBackward(to, r.own, p.Increment) && !r.claims(p, r.at, to)
+	if r.hasGap && !withinOwn {
+		return r.beforeGap
+	}
+	return r.at
+}
+
+// claims reports whether the client may use the values between two positions, which the session has not received.
+func (r *reading) claims(p sequence.Params, from, to sequence.State) bool {
+	if to.LastValue == r.latest.LastValue {
 		return false // The value is the one that the statement has received or read, as in a raise.
 	}
 
-	isNextValue := r.at.IsCalled && !to.IsCalled && sequence.Before(to.LastValue, p.Increment).Same(r.at)
-	return sequence.MovesBackward(r.at, to, p.Increment) && !isNextValue
+	isNextValue := from.IsCalled && !to.IsCalled && sequence.Before(to.LastValue, p.Increment).Same(from)
+	return sequence.MovesBackward(from, to, p.Increment) && !isNextValue
 }
 
 // compareAndSet is the part of setShared for a setval that follows the reading r. It returns engine.ErrRepeatSetval in
 // row 3.
 func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to sequence.State) error {
 	p := seq.Params
-	claims := r.claims(p, to)
-	if r.spare && !claims {
-		return nil
-	}
-
-	q := engine.Swap{From: r.at, To: to}
+	q := engine.Swap{From: r.from(p, to), To: to}
 	if r.allocated {
 		q.Limit = engine.MaxSwap // After a mere read, a move forward is more likely a jump than a block.
 	}
+
+	claims := r.claims(p, q.From, to)
+	if r.spare && !claims {
+		return nil
+	}
+	r.entry.claimed = r.entry.claimed || claims
 
 	var size uint64
 	a := s.State.watch.argumentOf(seq.OID)
@@ -76,12 +86,17 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 		return err
 	}
 
-	now := result.At
-	switch {
-	case result.Outcome != engine.SwapConflict:
+	if result.Outcome != engine.SwapConflict {
 		r.at = to
 		r.latest = to
+		r.hasGap = false
 		return nil
+	}
+
+	now := result.At
+	h.Reveal(seq.OID, result.Epoch)
+
+	switch {
 	case !claims:
 		return s.moveForward(r.entry, seq, now, now)
 	case repeats:
@@ -90,7 +105,7 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 	case sequence.MovesBackward(to, now, p.Increment) && !h.HasReadTables():
 		return engine.ErrConcurrentUpdate().
 			WithDetail("Sequence \"%s\" has moved from %d to %d since this statement read it. Setting it to %d could repeat values that other sessions have received.",
-				seq.Name, r.at.LastValue, now.LastValue, to.LastValue).
+				seq.Name, q.From.LastValue, now.LastValue, to.LastValue).
 			WithHint("Retry the transaction. To take a block of IDs without conflicts, call seqd.nextval_range.")
 	}
 
@@ -100,7 +115,7 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 
 	h.Warn(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" has moved since this statement read it", seq.Name).
 		WithDetail("Other sessions may have received the values between %d and %d, so do not use them as a block. setval has not moved the sequence backward.",
-			r.at.LastValue, now.LastValue).
+			q.From.LastValue, now.LastValue).
 		WithHint("To take a block of IDs, call seqd.nextval_range. To continue after a value, call seqd.advance."))
 	return nil
 }
@@ -111,7 +126,7 @@ func (s *Caller) swap(h Setter, r *reading, seq *engine.Sequence, q engine.Swap)
 	e := r.entry
 	if sequence.MovesBackward(q.To, r.own, seq.Params.Increment) { // Others got values between the statement's reads.
 		at, err := s.sharedPosition(e)
-		return engine.SwapResult{Outcome: engine.SwapConflict, At: at.State}, err
+		return engine.SwapResult{Outcome: engine.SwapConflict, At: at.State, Epoch: at.Epoch}, err
 	}
 
 	result.Outcome = engine.SwapInLog
@@ -164,7 +179,8 @@ func (s *Caller) moveForward(e *entry, seq *engine.Sequence, now, to sequence.St
 		if seq.Uncached() && !s.isSuspended(seq) {
 			return nil
 		}
-		to = sequence.State{LastValue: now.LastValue, IsCalled: now.IsCalled}
+		to = now
+		to.LogCount = 0
 	}
 
 	_, err := s.proposeIf(e, to, engine.Comparison{Forward: true})

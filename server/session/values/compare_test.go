@@ -10,6 +10,7 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
 	"seqd/server/session/values"
+	"seqd/server/sql/setvals"
 )
 
 // newSetter returns a session whose role may call setval on "s". The sequence has returned the values up to 10.
@@ -139,6 +140,14 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
+func TestRaiseOfUnusedSequence(t *testing.T) {
+	s := newSetter(t, 1)
+	s.setval(50, false)
+	v := s.lastValue()
+	s.elsewhere(5)
+	s.expect("50 54 0", s.setval(v, true), s.position(), fmt.Sprint(s.warnings))
+}
+
 func TestSetvalInLaterStatementIsUnconditional(t *testing.T) {
 	s := newSetter(t, 1)
 	v := s.nextval()
@@ -191,8 +200,41 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		s := newSetter(t, 1)
 		first := s.nextval()
 		s.elsewhere(1)
+		s.outlook.Scope++
 		s.nextval()
 		s.expect("11 13", s.setval(first, true), s.position())
+	})
+
+	for name, read := range map[string]func(*session) int64{"nextval": (*session).nextval, "last_value": (*session).lastValue} {
+		t.Run("a block may start before a second "+name, func(t *testing.T) {
+			s := newSetter(t, 1)
+			v := read(s)
+			s.elsewhere(10)
+			read(s)
+			s.setval(v+99, true)
+			s.expect("1", fmt.Sprint(s.warnings))
+
+			v = read(s)
+			s.elsewhere(200)
+			read(s)
+			s.expect("40001", s.setval(v+99, true))
+		})
+
+		t.Run("but not before the first "+name+" of its function", func(t *testing.T) {
+			s := newSetter(t, 1)
+			read(s)
+			s.elsewhere(10)
+			s.outlook.Scope++
+			v := read(s) + 99
+			s.expect(fmt.Sprint(v, v, 0), s.setval(v, true), s.position(), fmt.Sprint(s.warnings))
+		})
+	}
+
+	t.Run("a peek after a gap", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.nextval()
+		s.elsewhere(10)
+		s.expect("21 21 0", s.setval(s.nextval()-1, true), s.position(), fmt.Sprint(s.warnings))
 	})
 
 	t.Run("own values can be given back", func(t *testing.T) {
@@ -207,6 +249,7 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		s := newSetter(t, 1)
 		v := s.nextval()
 		s.elsewhere(50)
+		s.outlook.Scope++
 		s.lastValue()
 		s.expect("40001 61", s.setval(v+9, true), s.position())
 	})
@@ -255,6 +298,13 @@ func TestRepeatedArguments(t *testing.T) {
 		s.overtake(9, 5)
 		s.expect("116 116 116 0", s.sum(99), s.position(), s.currval(), fmt.Sprint(s.node.turns))
 		s.expect("11-11 18-116 17-17", s.node.audited...)
+	})
+
+	t.Run("also if a term has read the position before", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.overtake(9, 5)
+		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return min(s.lastValue()*99, 99) + s.nextval() }, true)
+		s.expect("116 116 0", got, s.position(), fmt.Sprint(s.node.turns))
 	})
 
 	t.Run("a large block gets one once its size is known", func(t *testing.T) {
@@ -320,27 +370,61 @@ func TestCachedValues(t *testing.T) {
 
 	t.Run("a function skips the cache", func(t *testing.T) {
 		s := withStaleCache(t)
-		s.outlook = values.Outlook{Scope: 1, Computed: true}
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Computed}
 		s.expect("150 150 1", s.setval(s.nextval()+99, true), s.position(), fmt.Sprint(s.node.turns))
 	})
 
 	t.Run("unless it is alone", func(t *testing.T) {
 		s := newSetter(t, 20)
 		s.next(values.Plain)
-		s.outlook = values.Outlook{Scope: 1, Computed: true}
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Computed}
 		s.expect("111 111", s.setval(s.nextval()+99, true), s.position())
+	})
+
+	t.Run("a branch keeps the cache until it has been taken", func(t *testing.T) {
+		s := withStaleCache(t)
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Possible}
+		s.expect("12 40001", fmt.Sprint(s.nextval()), s.setval(s.nextval()+30, true))
+		s.state.EndStatement(1)
+
+		s.next(values.Plain)
+		s.elsewhere(20)
+		s.expect("121 121", s.setval(s.nextval()+30, true), s.position())
+	})
+
+	t.Run("the same goes for the node cache", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.alter(func(seq *engine.Sequence) {
+			seq.Order = engine.OrderNode
+			seq.Options = &engine.LabelOptions{Offline: 30}
+		})
+
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Possible}
+		s.lastValue()
+		v := s.nextval()
+		s.expect("1 0", fmt.Sprint(s.node.requests, s.node.turn))
+
+		s.elsewhere(200) // The node cache has them.
+		s.expect("40001", s.setval(v+99, true))
+		s.expect("311 1", s.setval(s.nextval()+99, true), fmt.Sprint(s.node.requests))
+	})
+
+	t.Run("a block after a range of a private position", func(t *testing.T) {
+		s := newSetter(t, 20)
+		s.must(s.restart(s.begin(), 1))
+		s.expect("1 21 121", s.next(values.Plain), s.next(values.Range), s.sum(99))
 	})
 
 	t.Run("a constant is not compared", func(t *testing.T) {
 		s := withStaleCache(t)
-		s.outlook = values.Outlook{Scope: 1}
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Constant}
 		s.expect("12", fmt.Sprint(s.nextval()))
 		s.expect("15 15", s.setvalOf(values.Argument{Constant: true}, func() int64 { return 15 }, true), s.position())
 	})
 }
 
 func TestTurns(t *testing.T) {
-	expected := values.Outlook{Scope: 1, Computed: true}
+	expected := values.Outlook{Scope: 1, Effect: setvals.Computed}
 	for name, c := range map[string]struct {
 		run  func(*session)
 		want string // The number of turns, and whether one is left.
@@ -362,6 +446,15 @@ func TestTurns(t *testing.T) {
 			s.nextval()
 		}, "2 true"},
 		"a move back ends it": {func(s *session) { s.setval(s.nextval()-5, true) }, "1 false"},
+		"its function ends it": {func(s *session) {
+			s.outlook.Scope = 7
+			s.nextval()
+			s.state.EndScope(1, 7)
+		}, "1 false"},
+		"another function does not": {func(s *session) {
+			s.nextval()
+			s.state.EndScope(1, 7)
+		}, "1 true"},
 		"the statement ends it": {func(s *session) {
 			s.nextval()
 			s.state.EndStatement(1)

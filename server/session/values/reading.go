@@ -3,6 +3,7 @@ package values
 import (
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/server/sql/setvals"
 )
 
 // Applications compute the argument of setval from the same sequence: to take a block of IDs, to raise the sequence, or
@@ -35,14 +36,20 @@ type reading struct {
 	start    sequence.State
 	argument *Argument
 
+	// If other sessions have received values between two reads in one scope, beforeGap is the position before the first
+	// such gap. The client may have computed its block from either read.
+	beforeGap sequence.State
+	hasGap    bool
+	readIn    scope // The scope of the latest read.
+
 	allocated bool // The session has moved the sequence to at, with nextval.
 	direct    bool // The statement has not only used the session cache, which says nothing about the position.
 	spare     bool // The latest allocation has used Argument.spare, which ends with at.
 	used      bool // A setval has followed, so the next read starts again.
 
 	// See turn.go for these fields.
-	turn  uint64
-	scope scope
+	turn    uint64
+	askedIn scope
 }
 
 // find returns the reading of a sequence, or nil. w may be nil.
@@ -138,17 +145,24 @@ func (s *Caller) noteAllocation(c *Call) {
 		at.LastValue = e.cache.Last
 	}
 
+	sameScope := r.enter(s.scopeOf(a))
 	switch {
 	case !r.seen || r.used:
 		r.restart(start, at)
 	case c.cached && r.allocated && !sequence.MovesBackward(start, r.own, increment):
 		// The statement has fetched these values itself.
-	case !c.cached && s.directlyFollows(r, c.Block.First):
+	case c.cached:
+		r.own = start
+		r.at = at
+	case c.sameTurn || s.directlyFollows(r, c.Block.First):
 		r.own = earlier(r.own, start, increment) // A CYCLE sequence may have wrapped around.
 		r.at = at
 	default:
-		r.own = start
-		r.at = at
+		r.passGap(start, at, sameScope)
+	}
+
+	if a != nil && a.Repeatable {
+		r.hasGap = false // The block starts at the only nextval of the arguments.
 	}
 
 	r.floor = earlier(r.floor, start, increment)
@@ -162,7 +176,28 @@ func (s *Caller) noteAllocation(c *Call) {
 
 // restart begins a reading again, and keeps its turn.
 func (r *reading) restart(floor, at sequence.State) {
-	*r = reading{entry: r.entry, turn: r.turn, scope: r.scope, seen: true, floor: floor, own: floor, at: at}
+	*r = reading{entry: r.entry, turn: r.turn, askedIn: r.askedIn, readIn: r.readIn, seen: true}
+	r.floor, r.own, r.at = floor, floor, at
+}
+
+// enter notes the scope of a read, and reports whether the previous read had the same one. A function that reads the
+// position for its own setval does not use the values that its caller has received.
+func (r *reading) enter(next scope) (same bool) {
+	same = r.readIn == next
+	r.readIn = next
+	r.hasGap = r.hasGap && same
+	return same
+}
+
+// passGap notes a read after other sessions have received values.
+func (r *reading) passGap(own, at sequence.State, sameScope bool) {
+	if sameScope && !r.hasGap {
+		r.hasGap = true
+		r.beforeGap = r.at
+	}
+
+	r.own = own
+	r.at = at
 }
 
 // directlyFollows reports whether v is the next value after the position that the statement has seen.
@@ -198,7 +233,7 @@ func (s *Caller) Read(oid engine.OID) (engine.Position, error) {
 // Saw notes a shared position that the statement has found in the statistics. They list all sequences, so it does that
 // only if a setval is expected.
 func (s *Caller) Saw(oid engine.OID, at sequence.State) {
-	expected := s.Outlook.Scope != 0 || s.State.watch.argumentOf(oid) != nil
+	expected := s.Outlook.Effect != setvals.None || s.State.watch.argumentOf(oid) != nil
 	if _, _, skips := s.View.Tx.PendingSkip(oid); !expected || skips || s.private(oid) != nil {
 		return
 	}
@@ -223,21 +258,23 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 	}
 
 	r := s.State.readingOf(e)
+	a := s.State.watch.argumentOf(e.oid)
 	switch {
 	case !r.seen || r.used:
+		r.enter(s.scopeOf(a))
 		r.restart(floor, at)
 	case r.allocated:
 		// A block starts at its nextval, whatever the statement reads afterward.
-	case !r.at.Same(at):
-		r.own = floor
-		r.at = at
+		if a != nil && a == r.argument {
+			a.reads = true
+		}
+	default:
+		if sameScope := r.enter(s.scopeOf(a)); !r.at.Same(at) {
+			r.passGap(floor, at, sameScope)
+		}
 	}
 
 	r.floor = earlier(r.floor, floor, increment)
 	r.latest = at
 	r.direct = true
-
-	if a := s.State.watch.argumentOf(e.oid); a != nil {
-		a.reads = true
-	}
 }

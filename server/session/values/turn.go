@@ -6,6 +6,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
+	"seqd/server/sql/setvals"
 )
 
 // A statement that is likely to call setval takes a turn when it reads the position (see engine.TurnAction), so that
@@ -15,15 +16,22 @@ import (
 type Outlook struct {
 	// Scope identifies the statement, or the call of a function, that may call setval. Each gets one turn, and another
 	// after each setval, so that a long statement cannot keep delaying other sessions.
-	Scope uint64
-	// Computed means that the value is not a constant, and so may depend on the result of nextval.
-	Computed bool
+	Scope  uint64
+	Effect setvals.Effect
 }
 
-// scope is the code that has asked for a turn: the arguments of a setval, or else Outlook.Scope.
+// scope is the code that reads a position for a setval: the arguments of a setval, or else Outlook.Scope.
 type scope struct {
 	argument *Argument
 	call     uint64
+}
+
+// scopeOf returns the scope of a read, given the result of argumentOf.
+func (s *Caller) scopeOf(a *Argument) scope {
+	if a != nil {
+		return scope{argument: a}
+	}
+	return scope{call: s.Outlook.Scope}
 }
 
 // maxTurns is the number of turns that a session has at once. A query of pg_sequences could otherwise stop all
@@ -35,15 +43,12 @@ func (s *Caller) wantsTurn(r *reading, isNextval bool) bool {
 	w, e := s.State.watch, r.entry
 	a := w.argumentOf(e.oid)
 
-	next := scope{argument: a}
 	switch {
-	case a == nil && s.Outlook.Scope == 0:
+	case a == nil && s.Outlook.Effect == setvals.None:
 		return false
 	case a == nil && !isNextval && len(w.turns) >= maxTurns:
 		return false
-	case a == nil:
-		next.call = s.Outlook.Scope
-	case a.Repeatable && !a.needsTurn:
+	case a != nil && a.Repeatable && !a.needsTurn:
 		// The first attempt delays no other session, unless its setval needs a commit anyway.
 		if seq := s.sequenceIn(s.View.Catalog, e.oid); seq == nil || seq.Uncached() {
 			return false
@@ -51,12 +56,34 @@ func (s *Caller) wantsTurn(r *reading, isNextval bool) bool {
 	}
 
 	// Only a role that may call setval can delay others.
-	if r.scope == next || s.View.ReadOnly || s.checkPrivilege(e, acl.Update) != nil {
+	next := s.scopeOf(a)
+	if r.askedIn == next || s.View.ReadOnly || s.checkPrivilege(e, acl.Update) != nil {
 		return false
 	}
 
-	r.scope = next
+	r.askedIn = next
 	return true
+}
+
+// mayDiscardCache reports whether a nextval may discard cached values, because its statement will have the given
+// effect. A setval discards them anyway. But a branch that is never taken must not waste a cache for each call, or keep
+// an offline sequence from serving. Such a setval therefore counts only if the previous one has claimed values, so that
+// a retry after a conflict succeeds.
+func (s *Caller) mayDiscardCache(e *entry, least setvals.Effect) bool {
+	if s.Outlook.Effect != setvals.Possible {
+		return s.Outlook.Effect >= least
+	}
+
+	claimed := e.claimed
+	e.claimed = false
+	return claimed
+}
+
+// keepsNodeCache reports whether a nextval must use the node cache, instead of taking its value from the leader.
+func (s *Caller) keepsNodeCache(e *entry) bool {
+	seq := s.sequenceIn(s.View.Catalog, e.oid)
+	hasNodeCache := seq != nil && seq.Order == engine.OrderNode && (seq.Offline() != 0 || !s.Backend.Leads())
+	return hasNodeCache && s.State.watch.argumentOf(e.oid) == nil && !s.mayDiscardCache(e, setvals.Constant)
 }
 
 // startWatched is the part of start for a watched call. It returns false if the call needs an ordinary request.
@@ -72,18 +99,20 @@ func (s *Caller) startWatched(c *Call) (handled bool, err error) {
 	// An ordinary request on a follower is part of a batch, which would wait for the session's own turn.
 	do := engine.TurnContinue
 	switch {
-	case c.size > 1:
+	case c.size > 1 || (!c.skipsCaches && s.keepsNodeCache(c.entry)):
 		s.State.endTurn(s.PID, r)
 		return false, nil
 	case s.wantsTurn(r, true /* isNextval */):
 		do = engine.TurnNext
-	case r.turn == 0:
+	case r.turn == 0 && !c.skipsCaches:
 		return false, nil
 	}
 
+	before := r.turn
 	result, err := s.turn(r, do)
 	c.Block = result.Block
 	c.epoch = result.At.Epoch
+	c.sameTurn = before != 0 && before == result.Turn
 	return true, err
 }
 
@@ -92,31 +121,33 @@ func (s *Caller) startWatched(c *Call) (handled bool, err error) {
 // discards the cache unless it ends at the exact position. It returns false if it has done so.
 func (s *Caller) cacheIsLatest(c *Call) (bool, error) {
 	e := c.entry
-	mayTakeBlock := s.Outlook.Computed
-	if a := s.State.watch.argumentOf(e.oid); a != nil {
-		mayTakeBlock = !a.Repeatable || a.needsTurn // A first attempt can be repeated instead.
-	}
-	if !mayTakeBlock || c.private != nil {
+	a := s.State.watch.argumentOf(e.oid)
+	switch {
+	case a != nil && a.Repeatable && !a.needsTurn && c.private == nil:
+		return true, nil // A first attempt can be repeated instead.
+	case a == nil && !s.mayDiscardCache(e, setvals.Computed):
 		return true, nil
 	}
 
-	r := s.State.readingOf(e)
-	if !s.wantsTurn(r, true /* isNextval */) {
+	var at sequence.State
+	if c.private != nil {
+		at = c.private.State // The session itself can have taken a range.
+	} else if r := s.State.readingOf(e); s.wantsTurn(r, true /* isNextval */) {
+		result, err := s.turn(r, engine.TurnRead)
+		if err != nil {
+			return false, err
+		}
+		at = result.At.State
+	} else {
 		return true, nil
 	}
 
-	result, err := s.turn(r, engine.TurnRead)
-	if err != nil {
-		return false, err
-	}
-	if result.At.State.Same(sequence.State{LastValue: e.cache.Last, IsCalled: true}) {
+	if at.Same(sequence.State{LastValue: e.cache.Last, IsCalled: true}) {
 		return true, nil
 	}
 
 	e.discard(s.PID, engine.SkippedBySetval)
-	if r.turn == 0 {
-		r.scope = scope{} // The allocation asks again, and so bypasses the node cache.
-	}
+	c.skipsCaches = true
 	return false, nil
 }
 
@@ -162,6 +193,17 @@ func (t *State) endTurn(pid uint32, r *reading) {
 	if r.turn != 0 {
 		r.entry.handle.EndTurn(uint64(pid), r.turn)
 		t.watch.setTurn(r, 0)
+	}
+}
+
+// EndScope ends the turns that a function has taken for its own setval. It is called when the function returns.
+func (t *State) EndScope(pid uint32, call uint64) {
+	for t.watch != nil {
+		i := slices.IndexFunc(t.watch.turns, func(r *reading) bool { return r.askedIn == scope{call: call} })
+		if i < 0 {
+			return
+		}
+		t.endTurn(pid, t.watch.turns[i])
 	}
 }
 

@@ -32,8 +32,13 @@ func (f *Finder) InFunction(m *meter.Meter, oid engine.OID) []Call {
 	}
 
 	if fn, ok := f.DB.FunctionByOID(oid); ok {
-		calls = f.InBody(m, bodyOf(fn))
+		var err error
+		calls, err = f.search(m, bodyOf(fn))
+		if err != nil {
+			return calls // The statement may only have been canceled.
+		}
 	}
+
 	if f.known == nil || len(f.known) == maxKnown {
 		f.known = map[engine.OID][]Call{}
 	}
@@ -49,38 +54,65 @@ func bodyOf(fn *engine.Function) string {
 	return fn.Body
 }
 
-// InBody is like InFunction, for the body of a DO block. If the text is invalid or the statement is canceled, the
-// result is a call that can set any sequence.
-func (f *Finder) InBody(m *meter.Meter, body string) []Call {
-	s := search{db: f.DB, visited: map[string]bool{}, bodies: []string{body}}
+// InBody is like InFunction, for the body of a DO block.
+func (f *Finder) InBody(m *meter.Meter, text string) []Call {
+	calls, _ := f.search(m, text) // The statement reports the error itself.
+	return calls
+}
+
+// search returns the calls in a body and its functions. If it cannot tell, it returns one that may set any sequence.
+func (f *Finder) search(m *meter.Meter, text string) ([]Call, error) {
+	s := search{db: f.DB, visited: map[callee]bool{}, bodies: []body{{text: text}}}
 	for i := 0; i < len(s.bodies); i++ {
-		r := reader{search: &s}
-		err := parser.Scan(m, s.bodies[i], parser.Strings{}, r.read)
-		if err != nil || (r.executes && r.quotesSetval) || len(s.calls) > maxCalls {
-			return []Call{{}}
+		r := reader{search: &s, conditional: s.bodies[i].conditional}
+		err := parser.Scan(m, s.bodies[i].text, parser.Strings{}, r.read)
+		if r.executes && r.quoted != nil {
+			s.add(*r.quoted)
+		}
+
+		if err != nil || len(s.calls) > maxCalls {
+			return []Call{{Conditional: true}}, err
 		}
 	}
 
-	return s.calls
+	return s.calls, nil
 }
 
-// search is the state of InBody.
+// search is the state of Finder.search.
 type search struct {
 	db      *engine.Database
-	visited map[string]bool // The names of the functions whose bodies are listed.
-	bodies  []string
+	visited map[callee]bool // The functions whose bodies are listed.
+	bodies  []body
 	calls   []Call
 }
 
+// callee and body are a function's name and its text. If the call of the function is conditional, so are its own calls.
+type (
+	callee struct {
+		name        string
+		conditional bool
+	}
+	body struct {
+		text        string
+		conditional bool
+	}
+)
+
 // visit adds the bodies of the functions with a name, in any schema.
-func (s *search) visit(name string) {
-	if s.visited[name] {
+func (s *search) visit(c callee) {
+	if s.visited[c] {
 		return
 	}
 
-	for _, fn := range s.db.FunctionsNamed(engine.InvalidOID, name) {
-		s.visited[name] = true
-		s.bodies = append(s.bodies, bodyOf(fn))
+	for _, fn := range s.db.FunctionsNamed(engine.InvalidOID, c.name) {
+		s.visited[c] = true
+		s.bodies = append(s.bodies, body{bodyOf(fn), c.conditional})
+	}
+}
+
+func (s *search) add(c Call) {
+	if len(s.calls) <= maxCalls && !slices.Contains(s.calls, c) {
+		s.calls = append(s.calls, c)
 	}
 }
 
@@ -91,15 +123,24 @@ type reader struct {
 	depth int    // Number of open parentheses.
 	open  []openCall
 
-	// If both are set, dynamic SQL may call setval.
-	executes, quotesSetval bool
+	conditional bool // The call of the body is conditional.
+	branched    bool // The code can branch between the latest nextval, or its start, and the current token.
+	returning   bool // The current statement is RETURN.
+
+	// quoted stands for the strings that contain "setval". It counts as a call if the body has EXECUTE.
+	quoted   *Call
+	executes bool
 }
+
+// branches lists the keywords of PL/pgSQL after which a statement may not run.
+var branches = []string{"if", "elsif", "elseif", "else", "when", "exit", "continue"}
 
 // openCall is a call of setval whose closing parenthesis has not been read.
 type openCall struct {
-	depth      int
-	arguments  [][]parser.Token // The first few tokens of each argument.
-	hasNextval bool
+	depth       int
+	arguments   [][]parser.Token // The first few tokens of each argument.
+	hasNextval  bool
+	conditional bool
 }
 
 // maxTokens is more than the number of tokens in any argument that an openCall understands.
@@ -112,8 +153,8 @@ func (r *reader) read(t parser.Token) error {
 		c := &r.open[n-1]
 		switch last := &c.arguments[len(c.arguments)-1]; {
 		case r.depth == c.depth && isPunctuation(")"):
-			if call := c.call(); !c.hasNextval && len(r.calls) <= maxCalls && !slices.Contains(r.calls, call) {
-				r.calls = append(r.calls, call)
+			if !c.hasNextval {
+				r.add(c.call())
 			}
 			r.open = r.open[:n-1]
 		case r.depth == c.depth && isPunctuation(",") && len(c.arguments) < 3:
@@ -129,33 +170,45 @@ func (r *reader) read(t parser.Token) error {
 		r.readCall(r.word)
 	case isPunctuation(")"):
 		r.depth--
-	case t.Class == parser.TokenString:
-		r.quotesSetval = r.quotesSetval || strings.Contains(strings.ToLower(t.Text), "setval")
+	case isPunctuation(";") && r.returning:
+		r.returning = false
+		r.branched = true
+	case t.Class == parser.TokenString && strings.Contains(strings.ToLower(t.Text), "setval"):
+		r.quoted = &Call{Conditional: r.isConditional() && (r.quoted == nil || r.quoted.Conditional)}
+	case t.Class == parser.TokenWord:
+		r.executes = r.executes || t.Text == "execute"
+		r.returning = r.returning || t.Text == "return"
+		r.branched = r.branched || slices.Contains(branches, t.Text)
 	}
 
 	r.word = ""
 	if t.Class == parser.TokenWord || t.Class == parser.TokenQuotedWord {
 		r.word = t.Text
-		r.executes = r.executes || t.Text == "execute"
 	}
 
 	return nil
 }
 
+func (r *reader) isConditional() bool { return r.conditional || r.branched }
+
 // readCall handles the word before an opening parenthesis.
 func (r *reader) readCall(name string) {
 	switch {
 	case name == "setval" && len(r.open) < maxCalls:
-		r.open = append(r.open, openCall{depth: r.depth, arguments: make([][]parser.Token, 1)})
+		c := openCall{depth: r.depth, arguments: make([][]parser.Token, 1), conditional: r.isConditional()}
+		r.open = append(r.open, c)
 	case name == "nextval" && len(r.open) > 0:
 		r.open[len(r.open)-1].hasNextval = true
+	case name == "nextval":
+		r.branched = false
 	case name != "":
-		r.visit(name)
+		r.visit(callee{name, r.isConditional()})
 	}
 }
 
 // call returns what the arguments say about the call.
-func (c *openCall) call() (call Call) {
+func (c *openCall) call() Call {
+	call := Call{Conditional: c.conditional}
 	if len(c.arguments) < 2 {
 		return call
 	}

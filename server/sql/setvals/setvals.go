@@ -20,6 +20,15 @@ type Call struct {
 
 	Constant bool // The new value is Value.
 	Value    int64
+
+	// Conditional is set if the code can branch between the previous nextval and the call.
+	Conditional bool
+}
+
+// Function is a user-defined function that a statement can run.
+type Function struct {
+	OID         engine.OID
+	Conditional bool // It is a trigger with a WHEN condition.
 }
 
 // Effect is what some calls can do to one sequence. Of two effects, the greater one counts.
@@ -28,20 +37,24 @@ type Effect byte
 // The effects.
 const (
 	None     Effect = iota // No call can move the sequence beyond its start value.
-	Constant               // A call can set it to a later constant.
-	Computed               // A call can set it to a computed value.
+	Possible               // A conditional call can.
+	Constant               // A call sets it to a later constant.
+	Computed               // A call sets it to a computed value.
 )
 
 // EffectOn returns the effect of some calls on a sequence.
 func EffectOn(seq *engine.Sequence, calls []Call) (effect Effect) {
 	start := sequence.State{LastValue: seq.Params.Start}
 	for _, c := range calls {
+		restarts := c.Constant && !sequence.MovesBackward(start, sequence.State{LastValue: c.Value}, seq.Params.Increment)
 		switch {
-		case !c.mayName(seq):
-		case !c.Constant:
+		case restarts || !c.mayName(seq):
+		case c.Conditional:
+			effect = max(effect, Possible)
+		case c.Constant:
+			effect = max(effect, Constant)
+		default:
 			return Computed
-		case sequence.MovesBackward(start, sequence.State{LastValue: c.Value}, seq.Params.Increment):
-			effect = Constant
 		}
 	}
 
