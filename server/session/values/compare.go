@@ -22,7 +22,7 @@ import (
 // comparedWith returns the reading that a setval compares the position with, or nil if it is unconditional.
 func (s *Caller) comparedWith(seq *engine.Sequence, to sequence.State) *reading {
 	r := s.State.watch.find(seq.OID)
-	if r == nil || !r.seen || sequence.MovesBackward(to, r.floor, seq.Params.Increment) {
+	if !r.inForce() || sequence.MovesBackward(to, r.floor, seq.Params.Increment) {
 		return nil
 	}
 	if a := s.State.watch.argumentOf(seq.OID); !r.direct && a != nil && a.Constant {
@@ -58,7 +58,7 @@ func (r *reading) claims(p sequence.Params, from, to sequence.State) bool {
 	return sequence.MovesBackward(from, to, p.Increment) && !isNextValue
 }
 
-// compareAndSet is the part of setShared for a setval that follows the reading r. It returns engine.ErrRepeatSetval in
+// compareAndSet is the part of set for a setval that follows the reading r. It returns engine.ErrRepeatSetval in
 // row 3.
 func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to sequence.State) error {
 	p := seq.Params
@@ -114,8 +114,8 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 	}
 
 	h.Warn(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" has moved since this statement read it", seq.Name).
-		WithDetail("Other sessions may have received the values between %d and %d, so do not use them as a block. setval has not moved the sequence backward.",
-			q.From.LastValue, now.LastValue).
+		WithDetail("The sequence was at %d, and other sessions have moved it to %d. A block of IDs up to %d may therefore overlap their values. setval has not moved the sequence backward.",
+			q.From.LastValue, now.LastValue, to.LastValue).
 		WithHint("To take a block of IDs, call seqd.nextval_range. To continue after a value, call seqd.advance."))
 	return nil
 }
@@ -124,8 +124,15 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 // position has been set.
 func (s *Caller) swap(h Setter, r *reading, seq *engine.Sequence, q engine.Swap) (result engine.SwapResult, err error) {
 	e := r.entry
-	if sequence.MovesBackward(q.To, r.own, seq.Params.Increment) { // Others got values between the statement's reads.
-		at, err := s.sharedPosition(e)
+	p := s.private(e.oid)
+	passesOthers := sequence.MovesBackward(q.To, r.own, seq.Params.Increment) // They got values between two reads.
+
+	switch {
+	case p != nil && !passesOthers && p.State.Same(q.From):
+		p.Set(q.To)
+		return engine.SwapResult{Outcome: engine.Swapped}, nil
+	case p != nil || passesOthers:
+		at, err := s.Position(e.oid)
 		return engine.SwapResult{Outcome: engine.SwapConflict, At: at.State, Epoch: at.Epoch}, err
 	}
 
@@ -183,8 +190,24 @@ func (s *Caller) moveForward(e *entry, seq *engine.Sequence, now, to sequence.St
 		to.LogCount = 0
 	}
 
+	if p := s.private(e.oid); p != nil {
+		p.Forward(to)
+		return nil
+	}
+
 	_, err := s.proposeIf(e, to, engine.Comparison{Forward: true})
 	return s.clientError(err)
+}
+
+// explainDropped returns the error for a setval that cannot use its sequence. If the statement has read that sequence,
+// and it has been dropped since, the result is 42P01 (undefined_table), which lets the call follow a successor.
+func (s *Caller) explainDropped(oid engine.OID, err error) error {
+	if r := s.State.watch.find(oid); r != nil && s.sequenceIn(s.View.Catalog, oid) == nil {
+		if old := s.sequenceIn(r.entry.seen, oid); old != nil {
+			return errDropped(old.Name)
+		}
+	}
+	return err
 }
 
 // leavePredecessor is called before a setval follows its sequence to a successor. If the statement has read the

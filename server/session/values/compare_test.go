@@ -1,6 +1,7 @@
 package values_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -288,7 +289,37 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		v := s.nextval()
 		s.expect("50", outcome(s.caller().Advance(s, s.seq, 50)))
 		s.expect("20 20", s.setval(v+9, true), s.position())
+
+		v = s.nextval()
+		s.expect("21", outcome(s.caller().Advance(s, s.seq, 1)))
+		s.elsewhere(50)
+		s.expect("40001 71", s.setval(v+9, true), s.position())
 	})
+
+	for name, alter := range map[string]func(*engine.Tx, *engine.Sequence, engine.Position) error{
+		"options": (*engine.Tx).SetOptions,
+		"parameters": func(tx *engine.Tx, seq *engine.Sequence, at engine.Position) error {
+			return tx.AlterSequence(seq, engine.Definition{Params: seq.Params, State: at.State}, at)
+		},
+	} {
+		t.Run("a change of "+name+" hides no conflict", func(t *testing.T) {
+			for others, want := range map[uint64]string{0: "20 21 0", 5: "20 21 1", 50: "40001 62 0"} {
+				s := newSetter(t, 1)
+				v := s.nextval()
+				if others > 0 {
+					s.elsewhere(others)
+				}
+
+				tx := s.begin()
+				seq, at, err := s.caller().Lock(named(tx), "s", engine.ShareRowExclusive)
+				s.must(errors.Join(err, alter(tx, seq, at)))
+				s.expect(want, s.setval(v+9, true), fmt.Sprint(s.nextval()), fmt.Sprint(s.warnings))
+
+				s.warnings = 0
+				s.expect(fmt.Sprint(s.nextval()+10, 0), s.sum(9), fmt.Sprint(s.warnings))
+			}
+		})
+	}
 }
 
 func TestRepeatedArguments(t *testing.T) {
@@ -493,6 +524,11 @@ func TestBlockOfRecreatedSequence(t *testing.T) {
 	s = newSetter(t, 1)
 	s.node.beforeSwaps = []func(){recreate(s)}
 	s.expect("10 11", s.sum(9), s.next(values.Plain))
+
+	s = newSetter(t, 1)
+	v := s.nextval()
+	s.change(func(tx *engine.Tx) error { return tx.Drop(named(tx)) })
+	s.expect("42P01", s.setval(v+9, true))
 
 	s = newSetter(t, 1)
 	s.node.beforeSwaps = []func(){recreate(s)}

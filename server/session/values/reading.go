@@ -46,11 +46,18 @@ type reading struct {
 	direct    bool // The statement has not only used the session cache, which says nothing about the position.
 	spare     bool // The latest allocation has used Argument.spare, which ends with at.
 	used      bool // A setval has followed, so the next read starts again.
+	locked    bool // The session has locked the sequence before any other could use it, so nothing needs a comparison.
 
 	// See turn.go for these fields.
 	turn    uint64
 	askedIn scope
 }
+
+// inForce reports whether a setval must be compared with the reading. r may be nil.
+func (r *reading) inForce() bool { return r != nil && r.seen && !r.locked }
+
+// continues reports whether the next read adds to the reading, instead of starting it again.
+func (r *reading) continues() bool { return r.inForce() && !r.used }
 
 // find returns the reading of a sequence, or nil. w may be nil.
 func (w *watch) find(oid engine.OID) *reading {
@@ -110,6 +117,22 @@ func (t *State) forget(pid uint32, oid engine.OID) {
 	}
 }
 
+// noteLock is called when the session has locked a sequence at the given position. If other sessions have used the
+// sequence since the statement read it, the reading stays in force, even if the position becomes private.
+func (t *State) noteLock(oid engine.OID, at sequence.State) {
+	if r := t.watch.find(oid); r != nil && r.seen && r.at.Same(at) && r.own == r.floor {
+		r.locked = true
+	}
+}
+
+// noteUnlock undoes noteLock for seqd.advance, which releases its lock once it has set the given position.
+func (t *State) noteUnlock(oid engine.OID, at sequence.State) {
+	if r := t.watch.find(oid); r != nil && r.locked {
+		r.locked = false
+		r.at = at
+	}
+}
+
 // RunWatched is like Run, for a statement that can call setval. The call must not be Keyed.
 func (s *Caller) RunWatched(c *Call) error {
 	a := s.State.watch.argumentOf(c.Sequence)
@@ -121,7 +144,10 @@ func (s *Caller) RunWatched(c *Call) error {
 	if a != nil {
 		a.Sequence = c.entry.oid // The call may have followed its sequence to a successor.
 	}
-	if c.private == nil && c.entry.permutation == nil {
+
+	// A private position matters only if other sessions have used the sequence before it became private.
+	mayConflict := c.private == nil || s.State.watch.find(c.entry.oid).inForce()
+	if mayConflict && c.entry.permutation == nil {
 		s.noteAllocation(c)
 	}
 	return nil
@@ -147,7 +173,7 @@ func (s *Caller) noteAllocation(c *Call) {
 
 	sameScope := r.enter(s.scopeOf(a))
 	switch {
-	case !r.seen || r.used:
+	case !r.continues():
 		r.restart(start, at)
 	case c.cached && r.allocated && !sequence.MovesBackward(start, r.own, increment):
 		// The statement has fetched these values itself.
@@ -260,7 +286,7 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 	r := s.State.readingOf(e)
 	a := s.State.watch.argumentOf(e.oid)
 	switch {
-	case !r.seen || r.used:
+	case !r.continues():
 		r.enter(s.scopeOf(a))
 		r.restart(floor, at)
 	case r.allocated:
