@@ -77,12 +77,17 @@ func (s *archiveSite) newPostgres() {
 	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "/postgres?search_path=seqd"
 }
 
+// archiveDSN returns the URL for a superuser's session on a node, or on the PostgreSQL.
+func archiveDSN(addr string) string {
+	return "postgres://postgres:initial@" + addr + "/postgres?sslmode=disable"
+}
+
 // ask returns the values of the last statement separated by spaces, or the error.
 func (s *archiveSite) ask(addr, sql string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 
-	rows, err := sqltest.TryRun(ctx, "postgres://postgres:initial@"+addr+"/postgres?sslmode=disable", sql)
+	rows, err := sqltest.TryRun(ctx, archiveDSN(addr), sql)
 	if err != nil {
 		return s.failure(err)
 	}

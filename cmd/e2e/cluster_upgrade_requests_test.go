@@ -23,11 +23,7 @@ func askEarlierRelease(t *testing.T, old string) {
 	c := startVotersWith(t, seqdserver.ClusterOptions{Binary: old})
 	c.UseBinary(upgraded, "")
 	must.OK(t, errors.Join(c.Stop(upgraded), c.Restart(upgraded), c.AwaitVoters()))
-
-	sqltest.Eventually(t, "the first node leads", func() bool {
-		_, err := c.Command(0, "transfer", seqdserver.NodeID(0))
-		return err == nil
-	})
+	makeLeader(t, c, 0)
 
 	conns := connectAll(t, c)
 	for _, options := range []string{"CACHE 2", "CACHE 700", "CACHE 20 MAXVALUE 1010", "CACHE 7 MAXVALUE 100 CYCLE"} {
@@ -47,6 +43,15 @@ func askEarlierRelease(t *testing.T, old string) {
 			checkBackup(t, binary, c.Peer(node))
 		}
 	}
+}
+
+// makeLeader transfers the leadership to a node.
+func makeLeader(t *testing.T, c *seqdserver.Cluster, node int) {
+	t.Helper()
+	sqltest.Eventually(t, seqdserver.NodeID(node)+" leads", func() bool {
+		_, err := c.Command(node, "transfer", seqdserver.NodeID(node))
+		return err == nil
+	})
 }
 
 // seriesOutcomes describes the results of several series of a new sequence, and its position after each.

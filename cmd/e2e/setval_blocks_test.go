@@ -1,14 +1,10 @@
 package e2e
 
 import (
-	"cmp"
-	"context"
+	"errors"
 	"slices"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -16,114 +12,78 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// blockCalls lists ways to take IDs. Each query returns a value, and owns the IDs from value+from to value+to.
-var blockCalls = []struct {
-	sql      string
-	from, to int64
-}{
-	{"SELECT nextval('s')", 0, 0},
-	{"SELECT setval('s', nextval('s') + 99)", -99, 0},
-	{"SELECT setval('s', nextval('s') + 10, false)", -10, -1},
-	{"SELECT take('s', 20)", -19, 0},
-}
-
-// takenBlock is a block of IDs that a client has received.
-type takenBlock struct {
-	first, last int64
-	sql         string
-}
-
-// setvalClient makes each of blockCalls in turn, on one node.
-type setvalClient struct {
-	dsn    string
-	rounds atomic.Int64 // Number of times that all calls have succeeded.
-	blocks []takenBlock
-}
-
-func (b *setvalClient) run(ctx context.Context, t *testing.T) {
-	for ctx.Err() == nil {
-		conn, err := sqltest.TryConnect(t, b.dsn)
-		if err != nil {
-			time.Sleep(10 * time.Millisecond)
-			continue
-		}
-
-		for ctx.Err() == nil && b.round(conn) == nil {
-			b.rounds.Add(1)
-		}
-		conn.Close()
-	}
-}
-
-func (b *setvalClient) round(conn *sqltest.Conn) error {
-	for _, call := range blockCalls {
-		values, err := sqltest.TryColumn[int64](conn, call.sql)
-		if err != nil {
-			return err
-		}
-		b.blocks = append(b.blocks, takenBlock{values[0] + call.from, values[0] + call.to, call.sql})
-	}
-
-	return nil
-}
-
-// TestBlocksBySetval checks that the blocks of setval(s, nextval(s) + k) overlap neither each other nor plain values,
-// on any node, across a failover and across a crash of all nodes.
+// TestBlocksBySetval checks that no form of setval repeats a value silently, on any node and any kind of sequence,
+// across a failover and across a crash of all nodes.
 func TestBlocksBySetval(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVoters(t)
-	sqltest.Run(t, c.DSN(0), `CREATE SEQUENCE s;
-		CREATE FUNCTION take(s regclass, n int) RETURNS bigint LANGUAGE plpgsql
-		AS 'BEGIN RETURN setval(s, nextval(s) + n - 1); END'`)
+	load := startSetvalLoad(t, setvalSequences, setvalForms, c.DSN(0), c.DSN(1), c.DSN(2))
+	load.await()
 
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	stop := func() {
-		cancel()
-		running.Wait()
-	}
-	defer stop()
-
-	var clients []*setvalClient
-	for i := range 2 * clusterNodes {
-		client := &setvalClient{dsn: c.DSN(i % clusterNodes)}
-		clients = append(clients, client)
-		running.Go(func() { client.run(ctx, t) })
-	}
-
-	work := func() {
-		for _, client := range clients {
-			want := client.rounds.Load() + 30
-			sqltest.Eventually(t, "every client has received blocks", func() bool { return client.rounds.Load() >= want })
-		}
-	}
-
-	work()
 	leader, err := c.Leader()
 	must.OK(t, err)
-	must.OK(t, c.Kill9(leader))
-	must.OK(t, c.Restart(leader))
+	must.OK(t, errors.Join(c.Kill9(leader), c.Restart(leader)))
+	load.await()
 
-	work()
-	must.OK(t, c.KillAll())
-	must.OK(t, c.RestartAll())
+	must.OK(t, errors.Join(c.KillAll(), c.RestartAll()))
+	load.await()
+	load.check()
+}
 
-	work()
-	stop()
+// TestBlocksBySetvalWithArchive loses all disks while clients take blocks. The restored cluster must continue after
+// every block, although most blocks have no log entry of their own.
+func TestBlocksBySetvalWithArchive(t *testing.T) {
+	s := newArchiveSite(t, clusterNodes)
+	flags := []string{"--archive", s.url, "--archive-margin=1000", s.initFlag()}
+	s.create(flags...)
+	s.allocate()
+	s.awaitAttached()
 
-	var blocks []takenBlock
-	for _, client := range clients {
-		blocks = append(blocks, client.blocks...)
+	var dsns []string
+	for _, n := range s.nodes {
+		dsns = append(dsns, archiveDSN(n.sql))
 	}
 
-	slices.SortFunc(blocks, func(a, b takenBlock) int { return cmp.Compare(a.first, b.first) })
-	for i := 1; i < len(blocks); i++ {
-		if blocks[i].first <= blocks[i-1].last {
-			t.Fatalf("%+v overlaps %+v", blocks[i], blocks[i-1])
+	load := startSetvalLoad(t, setvalSequences, setvalForms, dsns...)
+	load.await()
+	load.final.Store(true)
+	s.restore(flags...)
+
+	conn := sqltest.Connect(t, dsns[0])
+	for name, highest := range load.check() {
+		if next := sqltest.Value[int64](conn, "SELECT nextval($1)", name); next <= highest {
+			t.Errorf("%s continues with %d after the restore, but a client had received %d", name, next, highest)
 		}
 	}
+}
+
+// upgradeWithBlocks takes the blocks that are atomic in the previous release, on all nodes and under a leader of each
+// release. The last upgrade switches the format under that load.
+func upgradeWithBlocks(t *testing.T, old string) {
+	c := startVotersWith(t, seqdserver.ClusterOptions{Binary: old})
+	sequences := slices.DeleteFunc(slices.Clone(setvalSequences), func(s setvalSequence) bool { return s.cached })
+	forms := slices.DeleteFunc(slices.Clone(setvalForms), func(f setvalForm) bool { return !f.atomic })
+	load := startSetvalLoad(t, sequences, forms, c.DSN(0), c.DSN(1), c.DSN(2))
+
+	upgrade := func(node int) {
+		c.UseBinary(node, "")
+		must.OK(t, errors.Join(c.Stop(node), c.Restart(node), c.AwaitVoters()))
+	}
+
+	for _, node := range []int{2, 1} {
+		upgrade(node)
+		for _, leader := range []int{0, node} {
+			makeLeader(t, c, leader)
+			load.await()
+		}
+	}
+
+	upgrade(0)
+	must.OK(t, awaitFormat(c, formatNow))
+	load.await()
+	load.check()
 }
 
 // TestBlockBySetvalWithNodeCaches checks that a block follows the values of all nodes, and precedes their next ones. A
