@@ -42,6 +42,14 @@ func awaitLogged(t *testing.T, s *seqdserver.Server, text string) {
 	sqltest.Eventually(t, "the server logs "+text, func() bool { return strings.Contains(s.Tail(), text) })
 }
 
+// recoverOnHold recovers a cluster from its first node, which puts it on hold. The other nodes join again.
+func recoverOnHold(t *testing.T, c *seqdserver.Cluster, flags ...string) {
+	t.Helper()
+	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
+	seqdserver.RunForTest(t, append([]string{"cluster", "recover", "--data-dir", c.DataDir(0), "--yes"}, flags...)...)
+	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
+}
+
 func TestHoldInCluster(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
@@ -54,9 +62,7 @@ func TestHoldInCluster(t *testing.T) {
 		CREATE ROLE app; CREATE TABLE counter AS SELECT 1 AS n; GRANT ALL ON counter TO app`, "[]")
 	const count = "SET ROLE app; UPDATE counter SET n = n + 1 RETURNING n"
 	const lease = "SELECT count(*) FROM seqd.lease('w', '1 hour')"
-	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
-	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--skip=0", "--yes")
-	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
+	recoverOnHold(t, c, "--skip=0")
 
 	for i, s := range c.Nodes {
 		wantOutcome(t, c.DSN(i), "SELECT nextval('s')", "is held")
@@ -102,6 +108,33 @@ func TestHoldInCluster(t *testing.T) {
 	wantOutcome(t, c.DSN(1), lease, "[[1]]")
 }
 
+// TestRaiseIsEvidence checks that seqd.resume accepts a setval that has read the position first, even if it leaves the
+// sequence where it is.
+func TestRaiseIsEvidence(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
+
+	c := startVoters(t)
+	for i := range c.Nodes {
+		sqltest.Run(t, c.DSN(0), fmt.Sprintf(`CREATE SEQUENCE to50_%[1]d; SELECT setval('to50_%[1]d', 100);
+			CREATE SEQUENCE to200_%[1]d; SELECT setval('to200_%[1]d', 100)`, i))
+	}
+	recoverOnHold(t, c, "--skip=0")
+
+	for i := range c.Nodes {
+		for _, to := range []int{50, 200} {
+			name := fmt.Sprintf("to%d_%d", to, i)
+			raise := fmt.Sprintf("SELECT setval('%s', GREATEST((SELECT last_value FROM %[1]s), %d))", name, to)
+			resume := "SELECT seqd.resume('" + name + "')"
+
+			wantOutcome(t, c.DSN(i), resume, "has not been advanced")
+			sqltest.Run(t, c.DSN(i), raise)
+			wantOutcome(t, c.DSN(i), resume, "[[t]]")
+			wantOutcome(t, c.DSN(i), fmt.Sprintf("SELECT nextval('%s') > %d", name, max(to, 100)), "[[t]]")
+		}
+	}
+}
+
 // TestEndedHoldIsNotReported restarts nodes whose snapshots contain a hold, both before and after the hold ends.
 func TestEndedHoldIsNotReported(t *testing.T) {
 	t.Parallel()
@@ -112,9 +145,7 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 		Args:    []string{"--admin-listen", "127.0.0.1:0"},
 	})
 	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s", "[]")
-	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
-	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--yes")
-	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
+	recoverOnHold(t, c)
 
 	wantNoHold := func() {
 		t.Helper()
