@@ -3,6 +3,7 @@ package options
 import (
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -79,28 +80,38 @@ func TestAdvanceDiscardsCachedValues(t *testing.T) {
 	}
 }
 
-// TestAdvanceUnderLoad also runs the statement that seqd.advance replaces, to show that the test detects the race.
+// TestAdvanceUnderLoad checks seqd.advance, and the setval that it replaces. It also reads and sets the position in two
+// statements, to show that the test detects the race.
 func TestAdvanceUnderLoad(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
-	run := func(sql string) int {
+	run := func(advance func(c *sqltest.Conn, to int64)) int {
 		db := newDatabase(t, "CREATE SEQUENCE s")
 		count, stop := load(t, 4, func(i int) string { return db.dsn(i % nodes) })
 		awaitMore(t, count, 20)
 		sessions := []*session{db.on(0), db.on(1)}
 		for i := range 40 {
-			sqltest.Column[int64](sessions[i%2].Conn, sql, count.Load()+int64(i%3*20))
+			advance(sessions[i%2].Conn, count.Load()+int64(i%3*20))
 		}
 
 		awaitMore(t, count, 20)
 		return duplicates(stop())
 	}
 
-	if n := run("SELECT seqd.advance('s', $1)"); n > 0 {
-		t.Errorf("seqd.advance caused %d duplicates", n)
+	for _, sql := range []string{"SELECT seqd.advance('s', $1)", "SELECT setval('s', greatest($1, last_value)) FROM s"} {
+		n := run(func(c *sqltest.Conn, to int64) {
+			if err := c.TryExec(sql, to); sqltest.Code(err) != "40001" { // A setval fails rather than go back.
+				must.OK(t, err)
+			}
+		})
+		if n > 0 {
+			t.Errorf("%s caused %d duplicates", sql, n)
+		}
 	}
 
 	sqltest.Eventually(t, "setval causes a duplicate", func() bool {
-		return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0
+		return run(func(c *sqltest.Conn, to int64) {
+			c.Exec("SELECT setval('s', $1)", max(to, sqltest.Value[int64](c, "SELECT last_value FROM s")))
+		}) > 0
 	})
 }
