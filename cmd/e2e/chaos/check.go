@@ -20,7 +20,7 @@ const (
 	// No two committed transactions held a lock at once, and no two clients a worker ID.
 	checkerExclusion  = "exclusion"
 	checkerVisibility = "visibility" // A statement that starts after DDL was acknowledged uses the new definition.
-	checkerUniqueness = "uniqueness" // No value, lease token or number from a counter row is returned twice.
+	checkerUniqueness = "uniqueness" // No value, block, lease token or number from a counter row is returned twice.
 	checkerOrder      = "order"      // Time-ordered values increase across nodes, and seqd.advance is obeyed.
 	checkerTime       = "time"       // A time-ordered value encodes a time at most one second after its call.
 	// A shuffled value is within the sequence's range, and is not its plain position.
@@ -203,11 +203,14 @@ func checkVersions(h history) (found []finding) {
 	return found
 }
 
-// checkUniqueness verifies that no source returned a value twice.
+// checkUniqueness verifies that no source returned a value twice, alone or in a block.
 func checkUniqueness(h history) []finding {
 	calls := callsBySource{}
 	for _, o := range h.ops {
 		calls.add(o, seqhistory.Next, o.values)
+		if b := o.block; b != nil {
+			calls.addRange(o, seqhistory.Next, *b)
+		}
 	}
 	return calls.check(checkerUniqueness, seqhistory.CheckUnique)
 }
@@ -227,15 +230,19 @@ type callsBySource map[string][]seqhistory.Call
 
 func (calls callsBySource) add(o *op, what seqhistory.Op, values []value) {
 	for _, v := range values {
-		calls[v.source] = append(calls[v.source], seqhistory.Call{
-			Op:     what,
-			First:  v.n,
-			Last:   v.n,
-			Begin:  o.start,
-			End:    o.end,
-			Source: o,
-		})
+		calls.addRange(o, what, block{v.source, v.n, v.n})
 	}
+}
+
+func (calls callsBySource) addRange(o *op, what seqhistory.Op, b block) {
+	calls[b.source] = append(calls[b.source], seqhistory.Call{
+		Op:     what,
+		First:  b.first,
+		Last:   b.last,
+		Begin:  o.start,
+		End:    o.end,
+		Source: o,
+	})
 }
 
 func (calls callsBySource) check(

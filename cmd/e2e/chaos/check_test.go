@@ -77,6 +77,21 @@ func TestCheckExclusion(t *testing.T) {
 	expectCheckers(t, "two inside one", history{ops: long}, checkerExclusion, checkerExclusion)
 }
 
+func TestCheckBlocks(t *testing.T) {
+	for name, c := range map[string]struct {
+		other *op
+		want  string
+	}{
+		"value inside":   {&op{values: []value{{"a", 15}}}, checkerUniqueness},
+		"value after":    {&op{values: []value{{"a", 21}}}, ""},
+		"shared end":     {&op{block: &block{"a", 20, 30}}, checkerUniqueness},
+		"adjacent":       {&op{block: &block{"a", 21, 30}}, ""},
+		"another source": {&op{block: &block{"b", 10, 20}}, ""},
+	} {
+		expectCheckers(t, name, history{ops: []*op{{block: &block{"a", 10, 20}}, c.other}}, c.want)
+	}
+}
+
 func TestCheckVersions(t *testing.T) {
 	write := func(id int64, start, end time.Duration, result outcome) *op {
 		return &op{id: id, start: start, end: end, outcome: result, wrote: &version{"r", id}}

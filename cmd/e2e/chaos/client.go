@@ -24,12 +24,22 @@ type client struct {
 	conn        *pgconn.PgConn
 	prepared    map[string]string // Statement names by SQL text.
 	warned      bool              // The server has warned the session that its catalog may be stale.
+	moved       bool              // The latest statement's setval has warned that its sequence had moved.
 	timeout     time.Duration     // The session's statement_timeout.
 	cancelAfter time.Duration     // Delay after which each statement is canceled; 0 means never.
 }
 
 // staleWarning is the SQLSTATE of the warning that a node that is cut off sends once per session.
 const staleWarning = "01000"
+
+// notice records a warning. The one from setval has the same SQLSTATE as staleWarning.
+func (c *client) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
+	if strings.HasSuffix(n.Message, "has moved since this statement read it") {
+		c.moved = true
+	} else if n.Code == staleWarning {
+		c.warned = true
+	}
+}
 
 func (c *client) oneIn(n int) bool { return c.rand.IntN(n) == 0 }
 
@@ -62,7 +72,7 @@ func (c *client) start(workload string) *txn {
 	t := &txn{op: &op{id: c.r.lastID.Add(1), workload: workload, node: c.node, start: c.r.now()}, c: c}
 	if c.conn == nil {
 		config := c.r.config(c.node)
-		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.warned = c.warned || n.Code == staleWarning }
+		config.OnNotice = c.notice
 		c.warned = false
 
 		conn, err := pgconn.ConnectConfig(c.r.ctx, config)
@@ -115,6 +125,7 @@ func (t *txn) exec(sql string) bool {
 		defer time.AfterFunc(c.cancelAfter, func() { _ = conn.CancelRequest(c.r.ctx) }).Stop()
 	}
 
+	c.moved = false
 	start := c.r.now()
 	result, err := c.send(sql)
 	t.record(sql, start, result, err)

@@ -16,6 +16,9 @@
 // (workload_offline.go). The report counts the values that such nodes returned without a leader. If that number is
 // zero, the run says little about the option.
 //
+// Clients also take blocks with setval, and give values back (workload_blocks.go). A block must overlap no other value,
+// unless its statement has received a warning.
+//
 // The faults named wipe-VICTIM/STEP/FAULT empty a node's data directory, and inject a second fault at one step of its
 // rejoin (faults_volumes.go). A round that needs a founder with a long history, or five nodes, starts its own cluster.
 //

@@ -42,6 +42,12 @@ type value struct {
 	n      int64
 }
 
+// block is a range of values that one statement has taken.
+type block struct {
+	source      string
+	first, last int64
+}
+
 // version identifies one definition of a register: the ID of the operation that wrote it, or 0 for the
 // initial definition.
 type version struct {
@@ -69,6 +75,7 @@ type op struct {
 	drops   []string // Markers that existed before, and are gone if the transaction committed.
 	hold    *hold    // Counts only if the transaction committed.
 	values  []value
+	block   *block // Shares its source with values.
 	wrote   *version
 	read    *version
 

@@ -130,6 +130,7 @@ func (r *round) run() bool {
 	r.planRegisters()
 	r.planObjects()
 	r.planIDs(victim)
+	r.planBlocks(victim)
 	r.planKeys()
 	r.planFunctions()
 
@@ -232,7 +233,8 @@ func (r *round) disturb(n faults.Roles, duration time.Duration) {
 // given time. It keeps the checkers from passing on an empty history.
 func (r *round) awaitProgress(since time.Duration) error {
 	workloads := []string{"insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
-		"time-ordered", "shuffled", "advance", "keyed", "request", "invoice", "retried invoice"}
+		"time-ordered", "shuffled", "advance", "keyed", "request", "invoice", "retried invoice",
+		blockWorkload, peekWorkload}
 	if r.hasOffline() {
 		workloads = append(workloads, offlineNextvalWorkload, offlineChangeWorkload)
 	}
