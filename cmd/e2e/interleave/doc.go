@@ -35,6 +35,7 @@
 // are random.
 //
 // TestNoCallWaitsForATimer uses the same cluster to show that every kind of call needs only its round trips.
+// TestTurnsEndEarly shows when a statement that may call setval stops delaying other sessions.
 //
 // To add a statement, add a generator to one of the lists in statements_*_test.go. Its effect tells the model what the
 // manual promises. Any change of the generators gives all seeds other schedules.

@@ -187,6 +187,26 @@ func (h gatedHandle) SetVal(ctx context.Context, owner uint64, state sequence.St
 	return h.Sequence.SetVal(ctx, owner, state, seen)
 }
 
+func (h gatedHandle) Swap(ctx context.Context, owner uint64, q engine.Swap) (engine.SwapResult, error) {
+	h.pass("Swap")
+	defer h.pass("the end of Swap")
+	return h.Sequence.Swap(ctx, owner, q)
+}
+
+func (h gatedHandle) CompareAndSet(
+	ctx context.Context, owner uint64, state sequence.State, c engine.Comparison,
+) (uint64, error) {
+	h.pass("CompareAndSet")
+	defer h.pass("the end of CompareAndSet")
+	return h.Sequence.CompareAndSet(ctx, owner, state, c)
+}
+
+func (h gatedHandle) Turn(ctx context.Context, owner uint64, do engine.TurnAction) (engine.TurnResult, error) {
+	h.pass("Turn")
+	defer h.pass("the end of Turn")
+	return h.Sequence.Turn(ctx, owner, do)
+}
+
 func (h gatedHandle) Position(ctx context.Context) (engine.Position, error) {
 	h.pass("Position")
 	defer h.pass("the end of Position")

@@ -53,6 +53,11 @@ var timedCalls = []string{
 	"SELECT setval('cached', 5)",
 	"SELECT setval('on_node', 5)",
 	"SELECT setval('audited', 5)",
+	"SELECT setval('plain', nextval('plain') + 99)",
+	"SELECT setval('plain', (SELECT nextval('plain')) + 99)",
+	"SELECT setval('cached', nextval('cached') + 99)",
+	"SELECT setval('on_node', GREATEST(last_value, 5)) FROM on_node",
+	"SELECT setval('plain', v) FROM nextval('plain') v WHERE v < 0", // The turn ends without a setval.
 	"SELECT seqd.advance('plain', nextval('plain') + 1000)",
 
 	"SELECT nextval('keyed', 'a')",
