@@ -131,3 +131,26 @@ func TestBlockBySetvalIsAudited(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// TestBlockBySetvalAfterRange checks that a block does not start at a cached value that precedes the session's own
+// range, even if no other session can use the sequence.
+func TestBlockBySetvalAfterRange(t *testing.T) {
+	t.Parallel()
+
+	dsn := seqdserver.ForTest(t, seqdserver.Options{}).DSN()
+	for _, setup := range []string{
+		"CREATE SEQUENCE s CACHE 10",
+		"BEGIN; ALTER SEQUENCE s RESTART",
+		"CREATE TEMPORARY SEQUENCE s CACHE 10",
+	} {
+		conn := sqltest.Connect(t, dsn)
+		conn.Exec(setup)
+		conn.Exec("SELECT nextval('s')")
+
+		used := sqltest.Value[int64](conn, "SELECT last FROM seqd.nextval_range('s', 5)")
+		if first := sqltest.Value[int64](conn, "SELECT setval('s', nextval('s') + 10)") - 10; first <= used {
+			t.Errorf("after %s: the block starts at %d, but the range ends at %d", setup, first, used)
+		}
+		conn.Close()
+	}
+}

@@ -96,6 +96,7 @@ type client struct {
 	names     map[string]string // Names of prepared statements, by SQL text.
 	running   *request          // Nil if the client is idle.
 	rows      [][]string        // The rows that the current step of a DO block has reported.
+	warned    bool              // A setval of the latest request has warned that its sequence had moved.
 	wakeAt    int               // The first turn in which the scheduler may resume the session.
 	focus     *object           // The sequence that the client's statements prefer.
 	previous  class             // The class of the client's last statement.
@@ -131,13 +132,15 @@ func (c *client) connect() error {
 	return err
 }
 
-// notice collects the results of a DO block.
+// notice collects the results of a DO block, and the warnings of setval.
 func (c *client) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
 	if row, ok := strings.CutPrefix(n.Message, "row ("); ok {
 		c.rows = append(c.rows, strings.Split(strings.TrimSuffix(row, ")"), ","))
 	} else if n.Message == "done" {
 		c.running.results = append(c.running.results, c.rows)
 		c.rows = nil
+	} else if strings.HasSuffix(n.Message, "has moved since this statement read it") {
+		c.warned = true
 	}
 }
 
@@ -147,6 +150,7 @@ func (c *client) send() {
 	defer close(q.done)
 
 	c.rows = nil
+	c.warned = false
 
 	switch text := q.sql(); q.form {
 	case simple:

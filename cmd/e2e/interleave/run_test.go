@@ -293,6 +293,8 @@ func (r *run) complete(c *client) {
 		r.giveUp()
 	case code == "XX000" && strings.Contains(q.err.Error(), "could not open relation with OID"):
 		// PostgreSQL has the same error for a sequence that is dropped after its name was looked up.
+	case code == "42P07" && c.unlocked:
+		// Another session has replaced the sequence that this transaction drops and creates. It cannot commit anyway.
 	case !slices.Contains(expectedCodes, code):
 		r.violate(nil, "unexpected error "+code, "at %d: %v", q.start, q.err)
 	}

@@ -54,6 +54,27 @@ func setval(g *builder, position int64) {
 	g.steps[len(g.steps)-1].lasting = true
 }
 
+// takeBlock adds a setval that takes a block. seqd can repeat a direct nextval after a conflict, but no subquery.
+func takeBlock(g *builder) {
+	o, size := g.o, g.o.signed(pick[int64](g.run, 1, 6, 49))
+	first := fmt.Sprintf(pick(g.run, "nextval('%s')", "(SELECT nextval('%s'))"), g.name)
+	g.add(fmt.Sprintf("SELECT setval('%s', %s + %d)", g.name, first, size), func(e *effect) {
+		if last := e.number(0, 0); e.c.warned {
+			o.reach(o.signed(last))
+		} else {
+			e.received(o, last-size, last)
+		}
+	})
+}
+
+// keepPosition adds a peek or a raise. Neither may make the sequence repeat a value, so the model ignores them.
+func keepPosition(g *builder) {
+	g.add(fmt.Sprintf(pick(g.run,
+		"SELECT setval('%s', nextval('%[1]s'), false)",
+		"SELECT setval('%s', last_value, is_called) FROM %[1]s",
+	), g.name), func(*effect) {})
+}
+
 func restart(g *builder, sql string, position int64) {
 	o := g.o
 	g.add(sql, func(e *effect) {
@@ -162,6 +183,8 @@ var valueStatements = []generator{
 			e.received(o, e.number(0, 0), e.number(0, 1))
 		})
 	}},
+	{"block by setval", allocating, 1, takeBlock},
+	{"peek or raise", positioning, 1, keepPosition},
 	{"setval forward", positioning, 1, func(g *builder) { setval(g, g.farAhead()) }},
 	{"RESTART forward", positioning, 1, func(g *builder) {
 		position := g.farAhead()
