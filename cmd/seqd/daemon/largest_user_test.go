@@ -98,12 +98,13 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 	answers(t, quiet, []answer{{"CREATE SEQUENCE s WITH (audit = blocks); COMMIT; SELECT nextval('s')", "1"}})
 	// It waits until all records are stored.
 	const who = "SELECT count(*) FROM seqd.who('%s', 1) WHERE taken IS NOT NULL"
+	// A setval that is too far for a swap is a record, and so is the nextval after it.
+	const jumps = "SELECT count(nextval('%s') + setval('%[1]s', 2000000 * g)) FROM generate_series(1, 250) g"
 	for i := range 50 {
-		name := fmt.Sprint("s", i) // A call of setval is a record, and so is the nextval after it.
+		name := fmt.Sprint("s", i)
 		answers(t, busy, []answer{
 			{"CREATE SEQUENCE " + name + " WITH (audit = blocks); SELECT 1", "1"},
-			{fmt.Sprintf("SELECT count(nextval('%s') + setval('%[1]s', 10 * g)) FROM generate_series(1, 250) g", name),
-				"250"},
+			{fmt.Sprintf(jumps, name), "250"},
 			{fmt.Sprintf(who, name), "1"},
 		})
 	}
