@@ -29,6 +29,7 @@ func alterOf(s *Sequence) engine.Command {
 var freezingCommands = map[string]func(*Sequence) engine.Command{
 	"copy":          copyOf,
 	"alter":         alterOf,
+	"comparison":    peekOf,
 	"drop database": func(s *Sequence) engine.Command { return &engine.DropDatabase{OID: s.id.Database} },
 	"drop": func(s *Sequence) engine.Command {
 		return commitOf(s, &engine.DropSequence{OID: s.id.Sequence, Expect: s.def.Version})
@@ -43,11 +44,11 @@ var freezingCommands = map[string]func(*Sequence) engine.Command{
 	},
 }
 
-// hold executes a command up to its proposal. The result makes that proposal fail with the given error.
+// hold executes a command of session 2 up to its proposal. The result makes that proposal fail with the given error.
 func (l *fakeLog) hold(c engine.Command) (fail func(error)) {
 	outcome := make(chan error)
 	go func() {
-		_, _ = l.a.Execute(context.Background(), 1, c, func(engine.Command) (engine.Result, error) {
+		_, _ = l.a.Execute(context.Background(), 2, c, func(engine.Command) (engine.Result, error) {
 			return engine.Result{}, <-outcome
 		})
 	}()
@@ -83,6 +84,14 @@ var requests = map[string]func(context.Context, *fakeLog, *Sequence) bool{
 	},
 	"offline cache": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
 		return s.StartTopUp(ctx, TopUp{Target: 5}).Wait(ctx).Err == nil
+	},
+	"swap": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
+		_, err := s.Swap(ctx, 2, engine.Swap{From: calledAt(1), To: calledAt(5), Limit: 5, Spare: 5})
+		return err == nil
+	},
+	"turn": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
+		_, err := s.Turn(ctx, 2, engine.TurnNext, MaxTurn)
+		return err == nil
 	},
 	"setval": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
 		_, err := s.SetVal(ctx, 2, sequence.State{LastValue: 500})

@@ -17,6 +17,7 @@ type overdueArchive struct {
 	log   *fakeLog
 	reach atomic.Int64
 	ahead atomic.Uint64 // Amount by which the state machine's epoch exceeds the allocator's.
+	left  uint64        // The rest of the margin, as Cover reports it.
 }
 
 func (x *overdueArchive) Cover(id engine.SequenceID) (attachment.Cover, bool) {
@@ -25,6 +26,7 @@ func (x *overdueArchive) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	return attachment.Cover{
 		Epoch:  pos.Epoch + x.ahead.Load(),
 		Margin: 800,
+		Left:   x.left,
 		Reach:  reach,
 		Excess: sequence.Skipped(def.Params, reach, pos.State),
 	}, true

@@ -73,6 +73,12 @@ func (a *auditor) next(ctx context.Context, random *rand.Rand, owner uint64) err
 		return err
 	}
 
+	a.record(b, epoch, begin, owner)
+	return nil
+}
+
+// record notes the values that a session has received.
+func (a *auditor) record(b sequence.Block, epoch uint64, begin time.Duration, owner uint64) {
 	a.calls.End(history.Call{First: b.First, Last: b.Last, Epoch: epoch, Begin: begin, Session: int(owner)})
 	if _, pos, ok := a.log.Sequence(a.s.id); ok && pos.Epoch == epoch {
 		// The replicated position must cover every value returned in its epoch.
@@ -85,12 +91,65 @@ func (a *auditor) next(ctx context.Context, random *rand.Rand, owner uint64) err
 	defer a.mu.Unlock()
 
 	a.last[epoch] = max(a.last[epoch], b.Last)
-	return nil
 }
 
 const aheadMost = 50
 
-// allocate gets values in a randomly chosen way: directly, in a batch, or as a node cache refill.
+// workloadTurn is so short that some turns lapse.
+const workloadTurn = 200 * time.Microsecond
+
+// takeBlock reads the position in a turn, and moves it forward with a swap, or else with a comparison.
+func (a *auditor) takeBlock(ctx context.Context, random *rand.Rand, owner uint64) error {
+	turn, err := a.s.Turn(ctx, owner, engine.TurnRead, workloadTurn)
+	if err != nil {
+		return err
+	}
+
+	p := a.s.Definition().Params
+	n := 1 + random.Uint64N(aheadMost)
+	from := turn.At.State
+	block := sequence.SkippedBlock(p, from, n)
+	q := engine.Swap{From: from, To: calledAt(block.Last), Limit: aheadMost - 5, Spare: n * random.Uint64N(2)}
+
+	begin := a.calls.Begin()
+	r, err := a.s.Swap(ctx, owner, q)
+	switch {
+	case err != nil:
+		return err
+	case r.Outcome == engine.Swapped:
+		a.record(block, r.Epoch, begin, owner)
+	case r.Outcome == engine.SwapInLog:
+		return a.commitBlock(ctx, owner, q)
+	case r.Block.Increment != 0:
+		a.record(r.Block, r.Epoch, begin, owner)
+	}
+
+	return nil
+}
+
+// commitBlock executes a swap as a comparison, and checks the position that this has replaced.
+func (a *auditor) commitBlock(ctx context.Context, owner uint64, q engine.Swap) error {
+	a.setsBegun.Add(1)
+	defer a.setsEnded.Add(1)
+
+	r, err := a.log.compareAndSet(ctx, a.s, owner, q.To, engine.Comparison{From: q.From})
+	if err == ErrBlocked {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, old := range a.s.Replaced() {
+		if old.By == r.Effects[0].Epoch && !old.State.Same(q.From) {
+			a.t.Errorf("a comparison with %+v has replaced the position %+v", q.From, old.State)
+		}
+	}
+
+	return nil
+}
+
+// allocate gets values in a randomly chosen way: directly, in a turn, in a batch, or as a node cache refill.
 func (a *auditor) allocate(ctx context.Context, random *rand.Rand, owner uint64) (sequence.Block, uint64, error) {
 	switch random.IntN(8) {
 	case 0:
@@ -102,6 +161,12 @@ func (a *auditor) allocate(ctx context.Context, random *rand.Rand, owner uint64)
 		if f := batch(ctx, a.s, owner)[0]; f.Err != ErrBlocked {
 			return f.Block, f.Epoch, f.Err
 		}
+	case 4:
+		r, err := a.s.Turn(ctx, owner, engine.TurnNext, workloadTurn)
+		if random.IntN(20) > 0 {
+			a.s.EndTurn(owner, r.Turn)
+		}
+		return r.Block, r.At.Epoch, err
 	}
 
 	return a.s.NextBlock(ctx, owner, 1+random.Uint64N(aheadMost))
@@ -122,8 +187,8 @@ func (a *auditor) greatest() (int64, bool) {
 	return v, ok
 }
 
-// TestWorkload runs random allocations, setvals, alterations, locks and cancellations, with crashes and clean
-// shutdowns between the rounds.
+// TestWorkload runs random allocations, setvals, swaps, turns, alterations, locks and cancellations, with crashes and
+// clean shutdowns between the rounds.
 func TestWorkload(t *testing.T) {
 	rounds := testskip.Count(t, 4, 12)
 	sessions := 8
@@ -272,6 +337,8 @@ func step(random *rand.Rand, l *fakeLog, audits []*auditor, a *auditor, owner ui
 	case n < 35:
 		l.a.Checkpoint()
 		return nil
+	case n < 60:
+		return a.takeBlock(ctx, random, owner)
 	default:
 		return a.next(ctx, random, owner)
 	}
