@@ -91,6 +91,21 @@ func someRequests() map[byte]request {
 	m[kindFindSession] = signal
 	m[kindSignal] = signal
 
+	swap := q
+	swap.swap = engine.Swap{
+		From:  sequence.State{LastValue: math.MinInt64, LogCount: 3, IsCalled: true},
+		To:    sequence.State{LastValue: math.MaxInt64},
+		Limit: math.MaxUint64,
+		Spare: 9,
+	}
+	m[kindSwap] = swap
+
+	turn := q
+	turn.size = math.MaxUint64
+	m[kindEndTurn] = turn
+	turn.turn = engine.TurnContinue
+	m[kindTurn] = turn
+
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
 			m[kind] = q
@@ -131,6 +146,21 @@ func TestRequestRoundTrip(t *testing.T) {
 		var got request
 		if err := got.decode(kind, q.encode(kind)); err != nil || !reflect.DeepEqual(got, q) {
 			t.Errorf("kind %d: %+v, %v", kind, got, err)
+		}
+	}
+}
+
+func TestUnknownActionOrOutcomeIsRejected(t *testing.T) {
+	q := request{turn: engine.TurnContinue + 1}
+	if err := new(request).decode(kindTurn, q.encode(kindTurn)); err == nil {
+		t.Error("an unknown action was decoded")
+	}
+
+	for outcome, valid := range map[engine.SwapOutcome]bool{engine.SwapConflict: true, engine.SwapConflict + 1: false} {
+		r := reader{b: append(appendBlock(appendState([]byte{byte(outcome)}, calledAt(1)), block(2, 3, 1)), 7)}
+		r.swapResult()
+		if (r.end() == nil) != valid {
+			t.Errorf("outcome %d: %v", outcome, r.end())
 		}
 	}
 }
