@@ -55,8 +55,8 @@ func (r *archiveRun) check() *runResult {
 
 	for _, q := range r.workload {
 		if !q.sets && !q.params.Cycle {
-			list := slices.DeleteFunc(values(all.history.list), func(o *operation) bool { return o.seq != q })
-			if err := seqhistory.CheckUnique(q.guarantees(), callsOf(list, true)).Err(); err != nil {
+			list := slices.DeleteFunc(slices.Clone(all.history.list), func(o *operation) bool { return o.seq != q })
+			if err := seqhistory.CheckUnique(q.guarantees(), usedValues(list, true)).Err(); err != nil {
 				r.fail("%v", err)
 			}
 		}
@@ -177,6 +177,10 @@ func (s restoredState) sequenceProblem() string {
 
 			x := reply{o, g}
 			answered := o.outcome == done && o.ret < s.tick
+			if o.givenBack || (o.kind == compare && o.block.Increment == 0) {
+				continue // The client uses no value, so a peek can go back before this position.
+			}
+
 			switch o.kind {
 			case read, relabel: // They do not move the position.
 				continue

@@ -45,6 +45,7 @@ var archiveTrials = []archiveTrial{
 	{"reverted-store", nil, revertStore, []situation{restoredLoss, revertedStore, pruned}},
 	{"chunks", chunking, loseUnderStoreFaults, []situation{restoredLoss, chunkedCommit}},
 	{"clocks", timeOrdered, loseUnderWrongClocks, []situation{restoredLoss}},
+	{"comparisons", func(r *archiveRun) { comparing(r.cluster) }, loseUnderAllFaults, []situation{restoredLoss}},
 	{"attach", func(r *archiveRun) { r.unflagged.Store(true) }, attachUnderLoad, []situation{restoredLoss}},
 	{"crashed-restore", nil, crashDuringRestore, []situation{restoredLoss, crashedRestore}},
 	{"two-restores", nil, restoreTwice, []situation{restoredLoss, racedRestore}},

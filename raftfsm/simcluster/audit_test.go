@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"seqd/engine/sequence"
 	seqhistory "seqd/engine/sequence/history"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
@@ -33,7 +34,7 @@ func (a *audit) run(c *cluster) {
 		a.lockExcludes(q, list, c.exclusives)
 
 		if !q.params.Cycle {
-			a.report("", seqhistory.CheckUnique(s, calls))
+			a.report("", seqhistory.CheckUnique(s, usedValues(list, q.compares)))
 			a.reserved(list)
 		}
 
@@ -67,6 +68,8 @@ func (a *audit) once(o *operation) {
 	switch o.kind {
 	case set, restart:
 		key = setKey(o.kind, o.seq.id, o.state)
+	case compare:
+		key = comparisonKey(o.comparison)
 	case create:
 		key = "create " + o.seq.name
 	case drop:
@@ -105,6 +108,7 @@ func (q *seq) guarantees() seqhistory.Sequence {
 
 var historyOps = map[kind]seqhistory.Op{
 	next: seqhistory.Next, read: seqhistory.Read, set: seqhistory.Set, restart: seqhistory.Set, drop: seqhistory.Drop,
+	compare: seqhistory.Set,
 }
 
 // callsOf converts the successful operations. If fetches is set, a nextval stands for the whole block that it fetched,
@@ -118,6 +122,9 @@ func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
 
 		c := seqhistory.Call{Op: op, Epoch: o.epoch, Begin: time.Duration(o.call), End: time.Duration(o.ret), Source: o}
 		switch {
+		case o.kind != next && o.seq.compares && !o.state.IsCalled:
+			// A swap that allocates nothing is not durable, so a crash can restore the equivalent position.
+			c.First = o.state.LastValue - o.seq.params.Increment
 		case o.kind != next:
 			c.First = o.state.LastValue
 			c.Uncalled = !o.state.IsCalled
@@ -135,6 +142,19 @@ func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
 	return calls
 }
 
+// usedValues is like callsOf, for the check of uniqueness. It adds the blocks that comparisons have claimed, and leaves
+// out the values that a peek may have given back.
+func usedValues(list []*operation, fetches bool) []seqhistory.Call {
+	calls := callsOf(list, fetches)
+	for i, c := range calls {
+		if o := c.Source.(*operation); o.kind == compare && o.block.Increment != 0 {
+			calls[i] = seqhistory.Call{First: o.block.First, Last: o.block.Last, Epoch: o.epoch, Source: o}
+		}
+	}
+
+	return slices.DeleteFunc(calls, func(c seqhistory.Call) bool { return c.Source.(*operation).givenBack })
+}
+
 func (a *audit) report(prefix string, found seqhistory.Violations) {
 	for _, v := range found {
 		a.fail("%s%v", prefix, v)
@@ -150,12 +170,14 @@ func (a *audit) order(q *seq, list []*operation) {
 // reserved checks that every returned value was reserved in the Raft log.
 func (a *audit) reserved(list []*operation) {
 	for _, o := range values(list) {
-		found := o.private // Values allocated privately are covered by their transaction's commit.
-		for _, b := range a.log.reserved[rangeKey{o.seq.id, o.epoch}] {
-			low, high := min(b.First, b.Last), max(b.First, b.Last)
-			found = found || (o.value >= low && o.value <= high)
+		covers := func(v int64) bool {
+			return slices.ContainsFunc(a.log.reserved[rangeKey{o.seq.id, o.epoch}], func(b sequence.Block) bool {
+				return min(b.First, b.Last) <= v && v <= max(b.First, b.Last)
+			})
 		}
-		if !found {
+
+		// Values allocated privately are covered by their transaction's commit.
+		if !o.private && (!covers(o.value) || !covers(o.block.Last)) {
 			a.fail("not reserved by the log: %v", o)
 		}
 	}
@@ -164,7 +186,7 @@ func (a *audit) reserved(list []*operation) {
 // loss checks that the gaps between returned values stay within the declared budget. The budget allows a fixed
 // amount for each leadership that reserved values, plus the values of failed requests.
 func (a *audit) loss(c *cluster, q *seq, list []*operation) {
-	if q.timed || q.ranges {
+	if q.timed || q.ranges || q.compares {
 		return // A time-ordered sequence skips most of its values, and a failed request can skip a whole range.
 	}
 

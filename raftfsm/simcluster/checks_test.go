@@ -42,6 +42,23 @@ func (t *script) set(v int64, epoch uint64) *operation {
 	return t.add(&operation{kind: set, state: sequence.State{LastValue: v, IsCalled: true}, epoch: epoch})
 }
 
+// block adds a swap that has taken the values from first to last.
+func (t *script) block(first, last int64, epoch uint64) {
+	t.q.compares = true
+	t.next(first, epoch).block.Last = last
+}
+
+// compare adds a successful comparison that claims the values between two positions. If they are equal, it is a peek.
+func (t *script) compare(from, to int64, epoch uint64) *operation {
+	t.q.compares = true
+	o := t.add(&operation{kind: compare, state: sequence.State{LastValue: to, IsCalled: to > from}, epoch: epoch})
+	o.comparison.From = sequence.State{LastValue: from, LogCount: o.call, IsCalled: true}
+	if to > from {
+		o.block = sequence.Block{First: from + 1, Last: to, Increment: 1}
+	}
+	return o
+}
+
 func (t *script) read(v int64, epoch uint64) *operation {
 	return t.add(&operation{kind: read, state: sequence.State{LastValue: v, IsCalled: true}, epoch: epoch})
 }
@@ -57,6 +74,9 @@ func (t *script) audit(change func(*executed)) string {
 		x.reserved[rangeKey{t.q.id, o.epoch}] = []sequence.Block{{First: 1, Last: 1 << 40, Increment: 1}}
 		if o.kind == set {
 			x.sets[setKey(set, t.q.id, o.state)] = 1
+		}
+		if o.kind == compare {
+			x.sets[comparisonKey(o.comparison)] = 1
 		}
 	}
 
@@ -132,6 +152,23 @@ func TestAuditor(t *testing.T) {
 			o.outcome = unknown
 			o.ret = forever
 		}, nil},
+		{"", func(t *script) {
+			t.next(1, 5).givenBack = true
+			t.compare(1, 1, 6)
+			t.block(1, 10, 6)
+			t.compare(10, 20, 7)
+			t.next(21, 7)
+		}, nil},
+		{"twice", func(t *script) {
+			t.block(1, 10, 5)
+			t.next(10, 6)
+		}, nil},
+		{"twice", func(t *script) {
+			t.next(2, 5)
+			t.compare(1, 10, 6)
+		}, nil},
+		{"not reserved", func(t *script) { t.block(1, 1<<41, 5) }, nil},
+		{"executed 1 times", func(t *script) { t.compare(1, 10, 6).outcome = refused }, nil},
 		{"lost", func(t *script) {
 			t.next(1, 5)
 			t.next(1000, 5)
@@ -173,6 +210,25 @@ func TestLinearizability(t *testing.T) {
 		{false, func(t *script) {
 			t.next(7, 0)
 			t.read(6, 0)
+		}},
+		{true, func(t *script) {
+			t.block(1, 10, 0)
+			t.compare(10, 10, 0)
+			t.next(10, 0)
+			t.compare(1, 5, 0).comparison.Forward = true
+		}},
+		{false, func(t *script) {
+			t.block(1, 10, 0)
+			t.next(10, 0)
+		}},
+		{false, func(t *script) {
+			t.next(2, 0)
+			t.compare(1, 10, 0)
+		}},
+		{false, func(t *script) {
+			t.next(9, 0)
+			t.compare(1, 5, 0).comparison.Forward = true
+			t.next(6, 0)
 		}},
 		// A setval with an unknown outcome may take effect at any later time, or never.
 		{true, func(t *script) {

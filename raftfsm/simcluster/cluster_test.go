@@ -372,20 +372,26 @@ func (c *cluster) base() []*seq {
 }
 
 func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand.Rand) bool {
+	x := c.sessionOn(m, m.name+"-end", rng)
+	return x != nil && x.next(ctx, q)
+}
+
+// sessionOn returns a new session on a member, or nil if its node is not open.
+func (c *cluster) sessionOn(m *member, name string, rng *rand.Rand) *session {
 	l, s := m.open()
 	if s == nil || l.over.Load() {
-		return false
+		return nil
 	}
-	x := &session{
+
+	return &session{
 		c:       c,
-		name:    m.name + "-end",
+		name:    name,
 		owner:   1<<28 | uint64(rng.IntN(1<<27)),
 		rng:     rng,
 		process: l,
 		on:      s.backend,
 		rest:    map[*seq]*rest{},
 	}
-	return x.next(ctx, q)
 }
 
 // finish waits until the leader has confirmed all changes, and all nodes are ready voters that have applied the same

@@ -100,6 +100,9 @@ func setKey(k kind, id engine.SequenceID, s sequence.State) string {
 	return fmt.Sprint(k, " ", id.Sequence, " ", s.LastValue, " ", s.IsCalled)
 }
 
+// comparisonKey is the setKey of a setval with a comparison, whose LogCount is unique; see session.run.
+func comparisonKey(c engine.Comparison) string { return fmt.Sprint(compare, " ", c.From.LogCount) }
+
 // replay applies the committed log to a new state machine, compares its state with the snapshots, and returns a
 // summary.
 func (g *commitLog) replay() *executed {
@@ -207,8 +210,12 @@ func (x *executed) count(l *raft.Log, e *codec.Entry, r raftfsm.Response) {
 
 	switch c := e.Command.(type) {
 	case *engine.SetVal:
-		x.sets[setKey(set, c.ID, c.State)]++
-		x.setAt[setKey(set, c.ID, c.State)] = l.Index
+		key := setKey(set, c.ID, c.State)
+		if c.Compare != nil {
+			key = comparisonKey(*c.Compare)
+		}
+		x.sets[key]++
+		x.setAt[key] = l.Index
 	case *engine.Commit:
 		for _, w := range c.Writes {
 			switch w := w.(type) {

@@ -56,6 +56,10 @@
 // Other runs use sequences with the option "offline". They also move positions backward, change the period and
 // replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
 //
+// In TestComparisons, the sessions take blocks, peek and raise, with turns, swaps and comparisons. All values in blocks
+// must be unique across epochs, except those that a peek gives back. TestFaultAtEachStepOfSetval aims a failover, a
+// crash and a lost reply at each step of such a statement (see compare_test.go).
+//
 // TestArchive runs all workloads, and worker IDs, with an archive whose store fails, loses replies, writes late and is
 // reverted. Clusters are attached, lost, restored, replaced and started from old disks. Every restore, and replays of
 // the store at random moments, must continue after every value returned and contain every change acknowledged. The only

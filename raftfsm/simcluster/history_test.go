@@ -21,6 +21,7 @@ const (
 	restart kind = "restart"
 	create  kind = "create"
 	drop    kind = "drop"
+	compare kind = "compare" // A setval with an engine.Comparison.
 	relabel kind = "relabel" // A change of the option "offline".
 )
 
@@ -44,19 +45,23 @@ type operation struct {
 	began     time.Duration
 	ended     time.Duration
 
-	state sequence.State // The state that set or restart requested, or that read returned.
+	state sequence.State // The state that set, compare or restart requested, or that read returned.
+
+	comparison engine.Comparison
+	swapped    bool // The nextval or read is a successful swap.
+	givenBack  bool // A peek may have given back the values of the nextval.
 
 	offline uint32 // The period that relabel requested, in seconds.
 
 	outcome outcome
 	err     error
-	value   int64 // The value that nextval returned.
-	within  bool  // The nextval is part of a pipeline, but not its first request.
-	cached  bool  // The value came from the session cache.
-	private bool  // The value was allocated in a transaction that had altered the sequence.
-	unaided bool  // The node held neither the leader lease nor a cache lease during the request.
-	block   sequence.Block
-	epoch   uint64 // Epoch of the value or position.
+	value   int64          // The value that nextval returned.
+	within  bool           // The nextval is part of a pipeline, but not its first request.
+	cached  bool           // The value came from the session cache.
+	private bool           // The value was allocated in a transaction that had altered the sequence.
+	unaided bool           // The node held neither the leader lease nor a cache lease during the request.
+	epoch   uint64         // Epoch of the value or position.
+	block   sequence.Block // The values that nextval fetched, or that compare claims.
 }
 
 func (o *operation) String() string {
@@ -71,12 +76,18 @@ func (o *operation) String() string {
 		if o.unaided {
 			text += " offline"
 		}
+	case compare:
+		text += fmt.Sprintf(" %d,%v to %d,%v forward %v epoch %d", o.comparison.From.LastValue,
+			o.comparison.From.IsCalled, o.state.LastValue, o.state.IsCalled, o.comparison.Forward, o.epoch)
 	case relabel:
 		text += fmt.Sprintf(" offline=%ds", o.offline)
 	case set, read, restart:
 		text += fmt.Sprintf(" %d,%v epoch %d", o.state.LastValue, o.state.IsCalled, o.epoch)
 	}
 
+	if o.swapped {
+		text += " swapped"
+	}
 	if o.err != nil {
 		text += fmt.Sprintf(" (%s %v)", sqlstate.CodeOf(o.err), o.err)
 	}
@@ -93,6 +104,7 @@ type seq struct {
 	id       engine.SequenceID
 	params   sequence.Params
 	sets     bool // Sessions occasionally set its position.
+	compares bool // Sessions take blocks from it, peek at it and raise it. Only a peek lets a value repeat.
 	timed    bool // It is time-ordered, with simLayout.
 	perNode  bool // It has order=node, even without the option "offline".
 	shuffled bool // It has values=shuffled. The backend returns its positions.

@@ -40,15 +40,43 @@ func linearizable(q *seq, start sequence.State) porcupine.Model {
 				return true, sequence.State{LastValue: o.state.LastValue, IsCalled: o.state.IsCalled}
 			}
 		},
-		DescribeOperation: func(input, _ any) string { return input.(*operation).String() },
+		DescribeOperation: describe,
 	}
 }
+
+// comparedModel is like linearizable, for a sequence with swaps and comparisons. Its state is the rank of the next
+// value, because a swap can change is_called without making that durable.
+func comparedModel(q *seq, start sequence.State) porcupine.Model {
+	return porcupine.Model{
+		Init: func() any { return q.rank(start) },
+		Step: func(state, input, _ any) (bool, any) {
+			at := state.(int64)
+			o := input.(*operation)
+			switch {
+			case o.kind == next:
+				return q.rank(sequence.State{LastValue: o.value}) >= at, o.rank()
+			case o.kind == read:
+				return o.rank() >= at, o.rank()
+			case o.comparison.Forward:
+				return true, max(at, o.rank())
+			case q.rank(o.comparison.From) >= at:
+				return true, o.rank()
+			}
+
+			return o.outcome == unknown, at // The comparison fails.
+		},
+		DescribeOperation: describe,
+	}
+}
+
+func describe(input, _ any) string { return input.(*operation).String() }
 
 // operations returns the operations of a history that the model covers.
 func operations(list []*operation, q *seq) (some []porcupine.Operation) {
 	clients := []string{}
 	for _, o := range list {
-		counts := o.outcome == done || (o.outcome == unknown && (o.kind == set || o.kind == restart))
+		peeks := o.kind == compare && o.rank() < q.rank(o.comparison.From)
+		counts := o.outcome == done || (o.outcome == unknown && (o.kind == set || o.kind == restart || peeks))
 		// Gaps are allowed, so the later requests of a pipeline can be omitted. Ordering so many concurrent
 		// requests would take too long, and audit checks all of them anyway.
 		if o.within || o.seq != q || !counts || o.kind == create || o.kind == drop {
@@ -79,5 +107,10 @@ func checkLinear(list []*operation, q *seq, initial *engine.Store) porcupine.Che
 		}
 	}
 
-	return porcupine.CheckOperationsTimeout(linearizable(q, start), operations(list, q), linearTimeout)
+	model := linearizable
+	if q.compares {
+		model = comparedModel
+	}
+
+	return porcupine.CheckOperationsTimeout(model(q, start), operations(list, q), linearTimeout)
 }

@@ -82,6 +82,8 @@ func (s *session) step() {
 		s.offlineStep(ctx, q)
 	case n >= 100 && !s.nextvalOnly:
 		s.redefine(ctx, q)
+	case n >= 30 && n < 78 && q.compares && !s.nextvalOnly:
+		s.run(ctx, q, s.randomStatement())
 	case n < 50 && q.ranges:
 		s.nextRange(ctx, q)
 	case n < 6:
