@@ -383,3 +383,19 @@ func TestWaitForTurnCanEnd(t *testing.T) {
 		})
 	}
 }
+
+// A read that returned during the commit would have a position that is about to be replaced, so its own comparison
+// would always fail.
+func TestReadWaitsForComparison(t *testing.T) {
+	afterFirstValue(t, func(t *testing.T, l *fakeLog, s *Sequence) {
+		from := takeTurn(t, s, 1, engine.TurnRead).At.State
+		wait := inBackground(func() {
+			_, _ = l.compareAndSet(bounded(t), s, 1, calledAt(70), engine.Comparison{From: from})
+		})
+
+		if r := takeTurn(t, s, 2, engine.TurnRead); r.Turn == 0 || r.At.State != calledAt(70) {
+			t.Errorf("got %+v, want the position 70 and a turn", r)
+		}
+		wait()
+	})
+}
