@@ -399,3 +399,22 @@ func TestReadWaitsForComparison(t *testing.T) {
 		wait()
 	})
 }
+
+// Session 1 joins the queue of the second sequence before session 2 has its turn there.
+func TestCycleWithLaterTurnEndsAtOnce(t *testing.T) {
+	afterFirstValue(t, func(t *testing.T, l *fakeLog, first *Sequence) {
+		second := l.create("second", nil)
+		turn := takeTurn(t, first, 1, engine.TurnRead)
+		wantDuration(t, time.Millisecond, func() {
+			wait := inBackground(func() {
+				turn := takeTurn(t, second, 2, engine.TurnNext) // It waits for a reservation.
+				takeTurn(t, first, 2, engine.TurnRead)
+				second.EndTurn(2, turn.Turn)
+			})
+
+			takeTurn(t, second, 1, engine.TurnRead)
+			first.EndTurn(1, turn.Turn)
+			wait()
+		})
+	})
+}
