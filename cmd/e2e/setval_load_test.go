@@ -48,8 +48,7 @@ var setvalForms = []setvalForm{
 	{sql: "SELECT take_sum('#', 0)", from: 1, harmless: true},
 	{sql: "SELECT setval('#', nextval('#'), false)", from: 1, harmless: true},
 	{sql: "SELECT setval('#', GREATEST(last_value, 5), is_called) FROM #", from: 1, harmless: true},
-	// If is_called is false, this raise claims last_value.
-	{sql: "SELECT setval('#', GREATEST((SELECT last_value FROM #), 5))", from: 1},
+	{sql: "SELECT setval('#', GREATEST((SELECT last_value FROM #), 5))", from: 1, harmless: true},
 }
 
 // setvalSequence is a kind of sequence.
