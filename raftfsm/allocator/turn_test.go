@@ -66,8 +66,13 @@ func TestTurnActions(t *testing.T) {
 		if read.Turn == 0 || !read.At.State.Same(calledAt(2)) || read.At.Epoch != at.Epoch || read.Block.Increment != 0 {
 			t.Errorf("TurnRead: %+v", read)
 		}
-		if r := takeTurn(t, s, 1, engine.TurnRead); r != read {
-			t.Errorf("second TurnRead: %+v, want %+v", r, read)
+
+		// The read has overtaken the session's EndTurn.
+		first := read
+		read = takeTurn(t, s, 1, engine.TurnRead)
+		s.EndTurn(1, first.Turn)
+		if read.At != first.At || !hasTurn(s, 1) {
+			t.Errorf("second TurnRead: %+v, want a turn at %+v", read, first.At)
 		}
 		if r := takeTurn(t, s, 1, engine.TurnContinue); r.Turn != read.Turn || r.Block != span(3, 3) {
 			t.Errorf("TurnContinue: %+v, want the turn %d", r, read.Turn)
@@ -119,6 +124,20 @@ func TestBatchOfHolderWaitsForTurn(t *testing.T) {
 			t.Error("TryNextBatch has allocated values")
 		}
 		wantDuration(t, someTurn, func() { batch(bounded(t), s, 1, 2) })
+	})
+}
+
+// The holder's next call would queue on its follower behind that batch, where the leader cannot detect the deadlock.
+func TestBatchBehindTurnNeverWaitsForLock(t *testing.T) {
+	afterFirstValue(t, func(t *testing.T, l *fakeLog, s *Sequence) {
+		takeTurn(t, s, 1, engine.TurnRead)
+		wait := inBackground(func() { batch(bounded(t), s, 2, 3) })
+
+		wantDuration(t, 0, func() {
+			_, err := l.a.Lock(bounded(t), 1, s.id)
+			must.OK(t, err)
+			wait()
+		})
 	})
 }
 

@@ -209,10 +209,10 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	return discarded
 }
 
-// DiscardNodeCache discards the node cache and any refill in flight. It is called when a session gets a value
+// discardNodeCache discards the node cache and any refill in flight. It is called when a session gets a value
 // directly from the leader. The cached values are older than that value, so returning them later would break the
 // order.
-func (s *Sequence) DiscardNodeCache() {
+func (s *Sequence) discardNodeCache() {
 	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()

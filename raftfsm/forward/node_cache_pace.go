@@ -63,7 +63,7 @@ func (p byPace) awaitRefill(ctx context.Context, owner, n uint64, misses int) (r
 
 	retry = done != nil && misses < refillTries
 	if !retry {
-		p.s.DiscardNodeCache() // The next value comes from the leader, so any cached values would be out of order.
+		p.s.discardNodeCache() // The next value comes from the leader, so any cached values would be out of order.
 	}
 
 	return retry, nil

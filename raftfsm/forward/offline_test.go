@@ -205,7 +205,7 @@ func TestOfflineRemovedDuringRefill(t *testing.T) {
 		c, handles := offlineCluster(t, 2, nil)
 		s := handles[0]
 		s.b.stopOffline()
-		s.DiscardNodeCache()
+		s.discardNodeCache()
 		s.reviewCache(0)
 		list := []topUp{s.planTopUp()}
 		topUpOnLeader(t.Context(), c.nodes[0], list)
