@@ -137,7 +137,7 @@ func (c *sequenceCalls) SetVal(oid engine.OID, value int64, isCalled bool) (int6
 func (c *sequenceCalls) Advance(oid engine.OID, value int64) (last int64, err error) {
 	s := c.s
 	err = c.set(oid, setguard.Change{Operation: "seqd.advance", Forward: true}, func() error {
-		last, err = s.caller().Advance(c.setter(), oid, value)
+		last, err = c.reader(new(values.Caller), oid).Advance(c.setter(), oid, value)
 		if err != nil {
 			return err
 		}

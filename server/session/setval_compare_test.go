@@ -135,6 +135,7 @@ func TestEveryReadIsCompared(t *testing.T) {
 		"SELECT setval('s', last_value + 10) FROM s":                                     failedOnRead,
 		"SELECT setval('s', pg_sequence_last_value('s') + 10)":                           failedOnRead,
 		"SELECT setval('s', last_value + 10) FROM pg_sequences WHERE sequencename = 's'": failedOnRead,
+		"SELECT setval('s', seqd.advance('s', 1) + 10)":                                  "40001 0 51 0",
 		"SELECT setval('s', (seqd.nextval_range('s', 1)).last + 10)":                     "40001 0 52 0",
 		"SELECT setval('s', last_value + 10) FROM seqd.stat_sequences()":                 "40001 0 51 0",
 
@@ -164,6 +165,18 @@ func TestEveryReadIsCompared(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: got %q (%s), want %q", sql, got, r.message, want)
 		}
+	}
+}
+
+// A constraint is not part of its statement's plan.
+func TestBlockInConstraint(t *testing.T) {
+	c, b := startRival(t)
+	c.exec("DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE SEQUENCE s")
+	c.exec("CREATE TABLE t (id int CHECK (setval('s', nextval('s') + 9) > 0))")
+
+	b.armed.Store(true)
+	if got := c.exec("INSERT INTO t VALUES (1); SELECT last_value FROM s"); !slices.Equal(got, []string{"61"}) {
+		t.Errorf("got %q, want the end of a block after the other session's values", got)
 	}
 }
 

@@ -131,8 +131,11 @@ func (s *Caller) swap(h Setter, r *reading, seq *engine.Sequence, q engine.Swap)
 	case p != nil && !passesOthers && p.State.Same(q.From):
 		p.Set(q.To)
 		return engine.SwapResult{Outcome: engine.Swapped}, nil
-	case p != nil || passesOthers:
-		at, err := s.Position(e.oid)
+	case p != nil:
+		at := later(p.State, r.atLock, seq.Params.Increment) // The statement may have restarted the sequence.
+		return engine.SwapResult{Outcome: engine.SwapConflict, At: at}, nil
+	case passesOthers:
+		at, err := s.sharedPosition(e)
 		return engine.SwapResult{Outcome: engine.SwapConflict, At: at.State, Epoch: at.Epoch}, err
 	}
 
@@ -182,16 +185,14 @@ func (s *Caller) swapInMemory(r *reading, q engine.Swap) (engine.SwapResult, err
 // moveForward moves a sequence from the position now to a later one, but never backward. Like every setval, it
 // invalidates the cached values even if the position stays the same.
 func (s *Caller) moveForward(e *entry, seq *engine.Sequence, now, to sequence.State) error {
-	if !sequence.MovesBackward(now, to, seq.Params.Increment) {
-		if seq.Uncached() && !s.isSuspended(seq) {
-			return nil
-		}
-		to = now
-		to.LogCount = 0
-	}
+	to = later(to, now, seq.Params.Increment)
+	to.LogCount = 0
 
 	if p := s.private(e.oid); p != nil {
 		p.Forward(to)
+		return nil
+	}
+	if to.Same(now) && seq.Uncached() && !s.isSuspended(seq) {
 		return nil
 	}
 
@@ -214,7 +215,7 @@ func (s *Caller) explainDropped(oid engine.OID, err error) error {
 // predecessor, its value says nothing about the successor, so the setval must be repeated or fail.
 func (s *Caller) leavePredecessor(predecessor engine.OID, successor *engine.Sequence) error {
 	r := s.State.watch.find(predecessor)
-	if r == nil || !r.seen {
+	if !r.continues() {
 		return nil
 	}
 	if !s.State.watch.argumentOf(predecessor).mayRepeat(r) {

@@ -231,6 +231,53 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		})
 	}
 
+	t.Run("the second read may be in the arguments", func(t *testing.T) {
+		s := newSetter(t, 1)
+		v := s.lastValue()
+		s.elsewhere(10)
+		s.setvalOf(values.Argument{}, func() int64 { return max(v+99, s.lastValue()) }, true)
+		s.expect("1", fmt.Sprint(s.warnings))
+	})
+
+	t.Run("a later turn does not cover a gap", func(t *testing.T) {
+		s := newSetter(t, 1)
+		v := s.nextval()
+		s.elsewhere(50)
+		s.setvalOf(values.Argument{}, func() int64 { return min(s.lastValue(), v+9, s.nextval()) }, true)
+		s.expect("62", s.position())
+	})
+
+	t.Run("the trigger of the next row reads again", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.outlook = values.Outlook{Scope: 2, Effect: setvals.Possible}
+		s.nextval()
+		s.state.EndScope(1, 2)
+		s.elsewhere(50)
+
+		s.outlook.Scope++
+		s.lastValue()
+		s.expect("500 500 0", s.setval(500, true), s.position(), fmt.Sprint(s.warnings))
+	})
+
+	for name, c := range map[string]struct {
+		value func(s *session, before int64) int64
+		want  string
+	}{
+		"to the earlier value": {func(_ *session, before int64) int64 { return before }, "10 16 0"},
+		"for a new block":      {func(s *session, _ int64) int64 { return s.nextval() + 2 }, "3 4 0"},
+	} {
+		t.Run("a setval after a restart, "+name, func(t *testing.T) {
+			s := newSetter(t, 1)
+			before := s.lastValue()
+			s.elsewhere(5)
+
+			tx := s.begin()
+			_, _, err := s.caller().Lock(named(tx), "s", engine.ShareRowExclusive)
+			s.must(errors.Join(err, s.restart(tx, 1)))
+			s.expect(c.want, s.setval(c.value(s, before), true), s.next(values.Plain), fmt.Sprint(s.warnings))
+		})
+	}
+
 	t.Run("a peek after a gap", func(t *testing.T) {
 		s := newSetter(t, 1)
 		s.nextval()
@@ -437,7 +484,18 @@ func TestCachedValues(t *testing.T) {
 
 		s.elsewhere(200) // The node cache has them.
 		s.expect("40001", s.setval(v+99, true))
-		s.expect("311 1", s.setval(s.nextval()+99, true), fmt.Sprint(s.node.requests))
+		s.state.EndStatement(1)
+
+		s.nextval() // The first row of the retry takes no block.
+		s.outlook.Scope++
+		s.expect("312 1", s.setval(s.nextval()+99, true), fmt.Sprint(s.node.requests))
+		s.state.EndStatement(1)
+
+		for range 2 {
+			s.nextval()
+			s.state.EndStatement(1)
+		}
+		s.expect("2", fmt.Sprint(s.node.requests))
 	})
 
 	t.Run("a block after a range of a private position", func(t *testing.T) {
@@ -523,6 +581,12 @@ func TestBlockOfRecreatedSequence(t *testing.T) {
 
 	s = newSetter(t, 1)
 	s.node.beforeSwaps = []func(){recreate(s)}
+	s.expect("10 11", s.sum(9), s.next(values.Plain))
+
+	// The statement has already taken a block of the predecessor.
+	s = newSetter(t, 1)
+	s.setval(s.nextval()+9, true)
+	s.node.before = recreate(s)
 	s.expect("10 11", s.sum(9), s.next(values.Plain))
 
 	s = newSetter(t, 1)

@@ -9,7 +9,8 @@ import (
 // Applications compute the argument of setval from the same sequence: to take a block of IDs, to raise the sequence, or
 // to give a value back. This file notes which position a statement has seen, so that compare.go can compare it.
 //
-// Invariant: every read of a shared position by a statement that can call setval is noted, whatever the Outlook says.
+// Invariant: in a statement that can call setval, every nextval and every read of last_value is noted, whatever the
+// Outlook says.
 
 // watch holds what the running statement of the client has seen. That includes its functions and triggers.
 type watch struct {
@@ -40,7 +41,9 @@ type reading struct {
 	// such gap. The client may have computed its block from either read.
 	beforeGap sequence.State
 	hasGap    bool
-	readIn    scope // The scope of the latest read.
+	readIn    uint64 // The Outlook.Scope of the latest read.
+
+	atLock sequence.State // The position when the session locked the sequence, if it has done so.
 
 	allocated bool // The session has moved the sequence to at, with nextval.
 	direct    bool // The statement has not only used the session cache, which says nothing about the position.
@@ -49,8 +52,10 @@ type reading struct {
 	locked    bool // The session has locked the sequence before any other could use it, so nothing needs a comparison.
 
 	// See turn.go for these fields.
-	turn    uint64
-	askedIn scope
+	turn     uint64
+	askedIn  scope
+	atTurn   uint64 // The turn in which at was set, or 0.
+	discards bool   // The statement may discard cached values for a conditional setval.
 }
 
 // inForce reports whether a setval must be compared with the reading. r may be nil.
@@ -120,8 +125,9 @@ func (t *State) forget(pid uint32, oid engine.OID) {
 // noteLock is called when the session has locked a sequence at the given position. If other sessions have used the
 // sequence since the statement read it, the reading stays in force, even if the position becomes private.
 func (t *State) noteLock(oid engine.OID, at sequence.State) {
-	if r := t.watch.find(oid); r != nil && r.seen && r.at.Same(at) && r.own == r.floor {
-		r.locked = true
+	if r := t.watch.find(oid); r.inForce() {
+		r.locked = r.at.Same(at) && r.own == r.floor
+		r.atLock = at
 	}
 }
 
@@ -145,12 +151,21 @@ func (s *Caller) RunWatched(c *Call) error {
 		a.Sequence = c.entry.oid // The call may have followed its sequence to a successor.
 	}
 
-	// A private position matters only if other sessions have used the sequence before it became private.
-	mayConflict := c.private == nil || s.State.watch.find(c.entry.oid).inForce()
-	if mayConflict && c.entry.permutation == nil {
+	if c.entry.permutation == nil && (c.private == nil || s.stillConflicts(c)) {
 		s.noteAllocation(c)
 	}
 	return nil
+}
+
+// stillConflicts reports whether an allocation from a private position must be noted. That is the case if other
+// sessions have used the sequence before it became private, unless the statement has restarted it since.
+func (s *Caller) stillConflicts(c *Call) bool {
+	r := s.State.watch.find(c.entry.oid)
+	first := sequence.State{LastValue: c.Block.First, IsCalled: true}
+	if r.inForce() && !sequence.MovesBackward(r.atLock, first, c.Block.Increment) {
+		s.State.forget(s.PID, c.entry.oid)
+	}
+	return r.inForce()
 }
 
 // noteAllocation adds the result of a call to the reading of its sequence.
@@ -171,7 +186,8 @@ func (s *Caller) noteAllocation(c *Call) {
 		at.LastValue = e.cache.Last
 	}
 
-	sameScope := r.enter(s.scopeOf(a))
+	sameScope := r.enter(s.Outlook.Scope)
+	sameTurn := r.turn != 0 && r.turn == r.atTurn && c.Kind != Range
 	switch {
 	case !r.continues():
 		r.restart(start, at)
@@ -180,7 +196,7 @@ func (s *Caller) noteAllocation(c *Call) {
 	case c.cached:
 		r.own = start
 		r.at = at
-	case c.sameTurn || s.directlyFollows(r, c.Block.First):
+	case sameTurn || s.directlyFollows(r, c.Block.First): // A time-ordered sequence skips values by itself.
 		r.own = earlier(r.own, start, increment) // A CYCLE sequence may have wrapped around.
 		r.at = at
 	default:
@@ -188,9 +204,10 @@ func (s *Caller) noteAllocation(c *Call) {
 	}
 
 	if a != nil && a.Repeatable {
-		r.hasGap = false // The block starts at the only nextval of the arguments.
+		r.hasGap = false // A plain sum must not fail because of an earlier nextval, so assume that it is one.
 	}
 
+	r.atTurn = r.turn
 	r.floor = earlier(r.floor, start, increment)
 	r.latest = latest
 	r.start = start
@@ -200,15 +217,18 @@ func (s *Caller) noteAllocation(c *Call) {
 	r.spare = spare
 }
 
-// restart begins a reading again, and keeps its turn.
+// restart begins a reading again.
 func (r *reading) restart(floor, at sequence.State) {
-	*r = reading{entry: r.entry, turn: r.turn, askedIn: r.askedIn, readIn: r.readIn, seen: true}
+	r.seen = true
 	r.floor, r.own, r.at = floor, floor, at
+	r.hasGap, r.allocated, r.direct, r.spare, r.used, r.locked = false, false, false, false, false, false
+	r.argument = nil
+	r.atTurn = 0
 }
 
-// enter notes the scope of a read, and reports whether the previous read had the same one. A function that reads the
-// position for its own setval does not use the values that its caller has received.
-func (r *reading) enter(next scope) (same bool) {
+// enter notes the scope of a read, and reports whether the previous read had the same one. It assumes that a function
+// which reads the position for its own setval does not compute that from a value that its caller has received.
+func (r *reading) enter(next uint64) (same bool) {
 	same = r.readIn == next
 	r.readIn = next
 	r.hasGap = r.hasGap && same
@@ -245,6 +265,14 @@ func earlier(a, b sequence.State, increment int64) sequence.State {
 	return b
 }
 
+// later returns the position that a sequence reaches last.
+func later(a, b sequence.State, increment int64) sequence.State {
+	if sequence.MovesBackward(a, b, increment) {
+		return b
+	}
+	return a
+}
+
 // Read is like Position, for a statement that can call setval.
 func (s *Caller) Read(oid engine.OID) (engine.Position, error) {
 	return s.position(oid, func(e *entry) (engine.Position, error) {
@@ -256,8 +284,8 @@ func (s *Caller) Read(oid engine.OID) (engine.Position, error) {
 	})
 }
 
-// Saw notes a shared position that the statement has found in the statistics. They list all sequences, so it does that
-// only if a setval is expected.
+// Saw notes a position from the statistics or from seqd.advance. One statement often passes all sequences through
+// those, so Saw notes the position only if a setval is expected.
 func (s *Caller) Saw(oid engine.OID, at sequence.State) {
 	expected := s.Outlook.Effect != setvals.None || s.State.watch.argumentOf(oid) != nil
 	if _, _, skips := s.View.Tx.PendingSkip(oid); !expected || skips || s.private(oid) != nil {
@@ -287,7 +315,7 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 	a := s.State.watch.argumentOf(e.oid)
 	switch {
 	case !r.continues():
-		r.enter(s.scopeOf(a))
+		r.enter(s.Outlook.Scope)
 		r.restart(floor, at)
 	case r.allocated:
 		// A block starts at its nextval, whatever the statement reads afterward.
@@ -295,7 +323,7 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 			a.reads = true
 		}
 	default:
-		if sameScope := r.enter(s.scopeOf(a)); !r.at.Same(at) {
+		if sameScope := r.enter(s.Outlook.Scope); !r.at.Same(at) {
 			r.passGap(floor, at, sameScope)
 		}
 	}

@@ -65,18 +65,21 @@ func (s *Caller) wantsTurn(r *reading, isNextval bool) bool {
 	return true
 }
 
-// mayDiscardCache reports whether a nextval may discard cached values, because its statement will have the given
-// effect. A setval discards them anyway. But a branch that is never taken must not waste a cache for each call, or keep
-// an offline sequence from serving. Such a setval therefore counts only if the previous one has claimed values, so that
-// a retry after a conflict succeeds.
+// mayDiscardCache reports whether a nextval may discard cached values. It may if the expected setval has at least the
+// given effect, because that setval would discard them anyway.
+//
+// A setval in a branch that is never taken must not waste a cache in each call, or keep an offline sequence from
+// serving. It counts only in the first such statement after a setval has claimed values, so that a retry after a
+// conflict succeeds. To that end, mayDiscardCache moves entry.claimed to the statement's reading.
 func (s *Caller) mayDiscardCache(e *entry, least setvals.Effect) bool {
 	if s.Outlook.Effect != setvals.Possible {
 		return s.Outlook.Effect >= least
 	}
 
-	claimed := e.claimed
+	r := s.State.readingOf(e)
+	r.discards = r.discards || e.claimed
 	e.claimed = false
-	return claimed
+	return r.discards
 }
 
 // keepsNodeCache reports whether a nextval must use the node cache, instead of taking its value from the leader.
@@ -108,11 +111,9 @@ func (s *Caller) startWatched(c *Call) (handled bool, err error) {
 		return false, nil
 	}
 
-	before := r.turn
 	result, err := s.turn(r, do)
 	c.Block = result.Block
 	c.epoch = result.At.Epoch
-	c.sameTurn = before != 0 && before == result.Turn
 	return true, err
 }
 
@@ -203,7 +204,10 @@ func (t *State) EndScope(pid uint32, call uint64) {
 		if i < 0 {
 			return
 		}
-		t.endTurn(pid, t.watch.turns[i])
+
+		r := t.watch.turns[i]
+		t.endTurn(pid, r)
+		r.allocated = false // The next read is for another setval, as in the trigger of the next row.
 	}
 }
 

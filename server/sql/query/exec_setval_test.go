@@ -64,8 +64,11 @@ func TestPlanListsSetvals(t *testing.T) {
 	s := sequenceNamed(f, "s")
 
 	for sql, want := range map[string][]setvals.Call{
-		"SELECT nextval('s')":                                    nil,
-		"SELECT setval('s', nextval('s') + 9)":                   nil,
+		"SELECT nextval('s')":                  nil,
+		"SELECT setval('s', nextval('s') + 9)": nil,
+		"SELECT coalesce(setval('s', n), nextval('s')) FROM generate_series(1, 2) n": {{Sequence: s, Conditional: true}},
+		"SELECT CASE WHEN nextval('s') < 7 THEN setval('s', 7) END":                  {{Sequence: s, Constant: true, Value: 7, Conditional: true}},
+
 		"SELECT setval('s', -5)":                                 {{Sequence: s, Constant: true, Value: -5}},
 		"SELECT setval('s', v + 9) FROM nextval('s') v":          {{Sequence: s}},
 		"SELECT (SELECT setval(oid::regclass, 7) FROM pg_class)": {{Constant: true, Value: 7}},

@@ -67,10 +67,15 @@ func (f *Finder) search(m *meter.Meter, text string) ([]Call, error) {
 		r := reader{search: &s, conditional: s.bodies[i].conditional}
 		err := parser.Scan(m, s.bodies[i].text, parser.Strings{}, r.read)
 		if r.executes && r.quoted != nil {
-			s.add(*r.quoted)
+			r.own = append(r.own, *r.quoted)
+		}
+		for _, c := range r.own {
+			if !slices.Contains(s.calls, c) {
+				s.calls = append(s.calls, c)
+			}
 		}
 
-		if err != nil || len(s.calls) > maxCalls {
+		if err != nil || len(r.own) > maxCalls || len(s.calls) > maxCalls {
 			return []Call{{Conditional: true}}, err
 		}
 	}
@@ -110,18 +115,15 @@ func (s *search) visit(c callee) {
 	}
 }
 
-func (s *search) add(c Call) {
-	if len(s.calls) <= maxCalls && !slices.Contains(s.calls, c) {
-		s.calls = append(s.calls, c)
-	}
-}
-
 // reader reads the tokens of one body.
 type reader struct {
 	*search
-	word  string // The previous token, if it is a word.
-	depth int    // Number of open parentheses.
-	open  []openCall
+	word      string // The previous token, if it is a word.
+	depth     int    // Number of open parentheses.
+	open      []openCall
+	own       []Call // The calls in this body.
+	statement int    // Index in own of the first call in the current statement.
+	allocates bool   // The body has called nextval outside of a setval.
 
 	conditional bool // The call of the body is conditional.
 	branched    bool // The code can branch between the latest nextval, or its start, and the current token.
@@ -133,7 +135,7 @@ type reader struct {
 }
 
 // branches lists the keywords of PL/pgSQL after which a statement may not run.
-var branches = []string{"if", "elsif", "elseif", "else", "when", "exit", "continue"}
+var branches = []string{"then", "else", "exit", "continue"}
 
 // openCall is a call of setval whose closing parenthesis has not been read.
 type openCall struct {
@@ -153,8 +155,8 @@ func (r *reader) read(t parser.Token) error {
 		c := &r.open[n-1]
 		switch last := &c.arguments[len(c.arguments)-1]; {
 		case r.depth == c.depth && isPunctuation(")"):
-			if !c.hasNextval {
-				r.add(c.call())
+			if !c.hasNextval && len(r.own) <= maxCalls {
+				r.own = append(r.own, c.call())
 			}
 			r.open = r.open[:n-1]
 		case r.depth == c.depth && isPunctuation(",") && len(c.arguments) < 3:
@@ -170,15 +172,19 @@ func (r *reader) read(t parser.Token) error {
 		r.readCall(r.word)
 	case isPunctuation(")"):
 		r.depth--
-	case isPunctuation(";") && r.returning:
+	case isPunctuation(";"):
+		r.branched = r.branched || r.returning
 		r.returning = false
-		r.branched = true
+		r.statement = len(r.own)
 	case t.Class == parser.TokenString && strings.Contains(strings.ToLower(t.Text), "setval"):
 		r.quoted = &Call{Conditional: r.isConditional() && (r.quoted == nil || r.quoted.Conditional)}
 	case t.Class == parser.TokenWord:
 		r.executes = r.executes || t.Text == "execute"
 		r.returning = r.returning || t.Text == "return"
 		r.branched = r.branched || slices.Contains(branches, t.Text)
+		if t.Text == "where" && r.depth == 0 {
+			MakeConditional(r.own[r.statement:])
+		}
 	}
 
 	r.word = ""
@@ -200,6 +206,10 @@ func (r *reader) readCall(name string) {
 	case name == "nextval" && len(r.open) > 0:
 		r.open[len(r.open)-1].hasNextval = true
 	case name == "nextval":
+		if !r.allocates {
+			MakeConditional(r.own) // These calls precede the nextval, unless they are in a loop.
+		}
+		r.allocates = true
 		r.branched = false
 	case name != "":
 		r.visit(callee{name, r.isConditional()})

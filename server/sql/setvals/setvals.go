@@ -21,8 +21,15 @@ type Call struct {
 	Constant bool // The new value is Value.
 	Value    int64
 
-	// Conditional is set if the code can branch between the previous nextval and the call.
+	// Conditional is set if the code can branch between the call and the previous nextval, or the start of the body.
 	Conditional bool
+}
+
+// MakeConditional sets Conditional in some calls.
+func MakeConditional(calls []Call) {
+	for i := range calls {
+		calls[i].Conditional = true
+	}
 }
 
 // Function is a user-defined function that a statement can run.

@@ -58,14 +58,18 @@ func TestEffectOfBody(t *testing.T) {
 		"PERFORM ping()":                                        Computed,
 		"q := 'SELECT SetVal($1, $2)'; EXECUTE q USING s, v":    Computed,
 
+		"v := nextval(s); PERFORM setval(s, v + 9); DELETE FROM t WHERE id = v":    Computed,
 		"IF n < 1 THEN RETURN 0; END IF; v := nextval(s); RETURN setval(s, v + n)": Computed,
 
 		"v := nextval(s); IF n > 1 THEN PERFORM setval(s, v + n); END IF": Possible,
 		"IF x THEN v := nextval(s); ELSE PERFORM ping(); END IF":          Possible,
+		"IF x > nextval(s) THEN PERFORM setval(s, x); END IF":             Possible,
+		"v := nextval(s); PERFORM setval(s, x) WHERE x > v":               Possible,
+		"RETURN coalesce(setval(s, x), nextval(s))":                       Possible,
 		"v := nextval(s); RETURN v; PERFORM setval(s, 500)":               Possible,
 		"IF x THEN EXECUTE 'SELECT setval($1, 5)' USING s; END IF":        Possible,
-		"SELECT 'unterminated": Possible,
-		many.String():          Possible,
+		"SELECT 'unterminated":                                            Possible,
+		many.String():                                                     Possible,
 
 		"PERFORM setval('orders', 1000, false)":                 Constant,
 		"PERFORM setval('orders', 1); PERFORM setval(seq, 500)": Constant,
