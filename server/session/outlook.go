@@ -24,9 +24,8 @@ func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 		return values.Outlook{}
 	}
 
-	// A turn needs the leader, and the setval may never come.
 	seq, err := s.sequenceByOID(oid)
-	if err != nil || s.inOutage() {
+	if err != nil {
 		return values.Outlook{}
 	}
 
@@ -43,11 +42,16 @@ func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 			best = values.Outlook{Scope: scope, Effect: effect}
 		}
 		if frame == nil || effect == setvals.Computed {
-			return best
+			break
 		}
 
 		plan, frame = frame.caller.plan, frame.outer
 	}
+
+	if best.Effect != setvals.None && s.inOutage() {
+		return values.Outlook{} // A turn needs the leader, and the setval may never come.
+	}
+	return best
 }
 
 // effectOfPlan returns what a plan, which may be nil, and its functions can do to a sequence.

@@ -23,9 +23,14 @@ type sequenceCalls struct {
 }
 
 func (c *sequenceCalls) NextVal(oid engine.OID) (int64, error) {
-	if c.series != nil {
-		return c.series.next(c, oid)
+	switch {
+	case c.series != nil:
+		return c.series.next(c.s, oid)
+	case c.unwatched: // The statement changes no rows either, so the guard has nothing to record.
+		block, err := c.s.nextvals(oid, 1)
+		return block.First, err
 	}
+
 	return c.next(values.Plain, oid)
 }
 
@@ -45,11 +50,6 @@ func (c *sequenceCalls) next(kind values.Kind, oid engine.OID) (int64, error) {
 // allocate allocates between 1 and n values, and notes them for a later setval of the statement.
 func (c *sequenceCalls) allocate(kind values.Kind, oid engine.OID, n uint64) (sequence.Block, error) {
 	call := values.Call{Kind: kind, Sequence: oid, Count: n}
-	if c.unwatched {
-		err := c.s.caller().Run(&call)
-		return call.Block, err
-	}
-
 	err := c.reader(new(values.Caller), oid).RunWatched(&call)
 	return call.Block, err
 }

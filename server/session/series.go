@@ -4,7 +4,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/server/session/datarow"
-	"seqd/server/session/values"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
@@ -40,7 +39,6 @@ func (s *Session) openSeries(p *portal, series *query.NextvalSeries) (query.Rows
 
 	scope := s.newScope(p.stmt.plan)
 	scope.calls.series = block
-	scope.calls.unwatched = !s.maySetval(p.stmt.plan)
 	rows, err := p.stmt.plan.Open(&scope.evaluator, p.args)
 	if err != nil {
 		return nil, err
@@ -154,9 +152,9 @@ type seriesBlock struct {
 }
 
 // next returns the value for one call.
-func (c *seriesBlock) next(calls *sequenceCalls, oid engine.OID) (_ int64, err error) {
+func (c *seriesBlock) next(s *Session, oid engine.OID) (_ int64, err error) {
 	if c.unused == 0 || oid != c.oid {
-		c.block, err = calls.allocate(values.Plain, oid, min(max(c.due, 1), seriesBatch))
+		c.block, err = s.nextvalsOfQuery(oid, min(max(c.due, 1), seriesBatch))
 		if err != nil {
 			return 0, err
 		}

@@ -92,10 +92,12 @@ func (s *Caller) keepsNodeCache(e *entry) bool {
 // startWatched is the part of start for a watched call. It returns false if the call needs an ordinary request.
 func (s *Caller) startWatched(c *Call) (handled bool, err error) {
 	r := s.State.readingOf(c.entry)
-	if c.Kind == Range {
+	a := s.State.watch.argumentOf(c.entry.oid)
+	expectsSetval := a != nil || s.Outlook.Effect != setvals.None || r.turn != 0
+	if !expectsSetval || c.Kind == Range {
 		return false, nil
 	}
-	if s.lend(s.State.watch.argumentOf(c.entry.oid), c) {
+	if s.lend(a, c) {
 		return true, nil
 	}
 
