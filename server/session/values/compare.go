@@ -17,7 +17,8 @@ import (
 //	4. It is behind the sequence; no table was read.  Fail with 40001 (serialization_failure).
 //	5. Anything else: a block, or a harmless jump.    Move only forward, and warn.
 //
-// Invariant: except in row 1, such a setval never moves a sequence back over a value that another session has received.
+// Invariant: except in row 1, such a setval never moves a sequence back over a value that another session has received
+// since the statement read the position.
 
 // comparedWith returns the reading that a setval compares the position with, or nil if it is unconditional.
 func (s *Caller) comparedWith(seq *engine.Sequence, to sequence.State) *reading {

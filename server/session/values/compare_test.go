@@ -381,7 +381,8 @@ func TestRepeatedArguments(t *testing.T) {
 	t.Run("also if a term has read the position before", func(t *testing.T) {
 		s := newSetter(t, 1)
 		s.overtake(9, 5)
-		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return min(s.lastValue()*99, 99) + s.nextval() }, true)
+		value := func() int64 { return min(s.lastValue()*99, 99) + s.nextval() }
+		got := s.setvalOf(values.Argument{Repeatable: true}, value, true)
 		s.expect("116 116 0", got, s.position(), fmt.Sprint(s.node.turns))
 	})
 

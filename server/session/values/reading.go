@@ -12,14 +12,6 @@ import (
 // Invariant: in a statement that can call setval, every nextval and every read of last_value is noted, whatever the
 // Outlook says.
 
-// watch holds what the running statement of the client has seen. That includes its functions and triggers.
-type watch struct {
-	first     reading // Most statements use only one sequence.
-	more      map[engine.OID]*reading
-	arguments []*Argument // The calls of setval whose arguments are being evaluated, outermost first.
-	turns     []*reading  // The readings that have a turn, oldest first.
-}
-
 // reading is what a statement has seen of one sequence.
 type reading struct {
 	entry *entry
@@ -27,7 +19,7 @@ type reading struct {
 
 	// Three positions, in the order in which the sequence reaches them:
 	floor sequence.State // A setval before this one is meant to go back.
-	own   sequence.State // No other session has a value between this one and the next.
+	own   sequence.State // No other session has a value between this one and at, except for a last_value that was read.
 	at    sequence.State // The exact position, unless another session has used the sequence since.
 
 	// latest is the position of the value or the row that the statement has received last. Unlike at, it excludes the
@@ -64,66 +56,8 @@ func (r *reading) inForce() bool { return r != nil && r.seen && !r.locked }
 // continues reports whether the next read adds to the reading, instead of starting it again.
 func (r *reading) continues() bool { return r.inForce() && !r.used }
 
-// find returns the reading of a sequence, or nil. w may be nil.
-func (w *watch) find(oid engine.OID) *reading {
-	switch {
-	case w == nil || w.first.entry == nil:
-		return nil
-	case w.first.entry.oid == oid:
-		return &w.first
-	}
-
-	return w.more[oid]
-}
-
-// watching returns the statement's watch, which it creates on first use.
-func (t *State) watching() *watch {
-	if t.watch == nil {
-		t.watch = new(watch)
-	}
-	return t.watch
-}
-
-// readingOf returns the reading of a sequence, which it creates on first use.
-func (t *State) readingOf(e *entry) *reading {
-	w := t.watching()
-	r := w.find(e.oid)
-	switch {
-	case r != nil:
-	case w.first.entry == nil:
-		r = &w.first
-	default:
-		if w.more == nil {
-			w.more = map[engine.OID]*reading{}
-		}
-		r = new(reading)
-		w.more[e.oid] = r
-	}
-
-	r.entry = e
-	return r
-}
-
-// EndStatement must be called when a statement of the client has ended. It ends the statement's turns. A setval in a
-// later statement compares nothing.
-func (t *State) EndStatement(pid uint32) {
-	if w := t.watch; w != nil && w.first.entry != nil {
-		t.EndTurns(pid)
-		w.first = reading{}
-		w.more = nil
-	}
-}
-
-// forget discards the reading and the turn of a sequence, which the session is about to move regardless of them.
-func (t *State) forget(pid uint32, oid engine.OID) {
-	if r := t.watch.find(oid); r != nil {
-		t.endTurn(pid, r)
-		*r = reading{entry: r.entry}
-	}
-}
-
 // noteLock is called when the session has locked a sequence at the given position. If other sessions have used the
-// sequence since the statement read it, the reading stays in force, even if the position becomes private.
+// sequence since the statement read it, the reading still applies, even if the position becomes private.
 func (t *State) noteLock(oid engine.OID, at sequence.State) {
 	if r := t.watch.find(oid); r.inForce() {
 		r.locked = r.at.Same(at) && r.own == r.floor
