@@ -10,6 +10,14 @@ import (
 // statementNumber is the values.Outlook.Scope of the client's statement. Calls of functions have higher numbers.
 const statementNumber = 1
 
+// scope returns the values.Outlook.Scope of a call, or that of the statement if f is nil.
+func (f *callFrame) scope() uint64 {
+	if f == nil {
+		return statementNumber
+	}
+	return f.number
+}
+
 // outlook returns whether a setval may follow a read of a sequence. Of the running functions and the client's
 // statement, the one with the greatest effect decides, and of those the innermost.
 func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
@@ -31,17 +39,16 @@ func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 
 	var best values.Outlook
 	for {
-		effect := s.effectOfPlan(plan, seq)
-		scope := uint64(statementNumber)
+		next := values.Outlook{Scope: frame.scope(), Effect: s.effectOfPlan(plan, seq)}
 		if frame != nil {
-			effect = max(effect, setvals.EffectOn(seq, s.setvalsOf(frame)))
-			scope = frame.number
+			next.Effect = max(next.Effect, setvals.EffectOn(seq, s.setvalsOf(frame)))
+			next.Outer = frame.outer.scope()
 		}
 
-		if effect > best.Effect {
-			best = values.Outlook{Scope: scope, Effect: effect}
+		if next.Effect > best.Effect {
+			best = next
 		}
-		if frame == nil || effect == setvals.Computed {
+		if frame == nil || best.Effect == setvals.Computed {
 			break
 		}
 

@@ -21,7 +21,8 @@ type rival struct {
 	turns atomic.Int32 // Number of turns that have begun.
 	held  atomic.Bool  // The latest turn has not ended.
 
-	heldAtCommit atomic.Bool // The value of held at the latest commit.
+	overtakesRead atomic.Bool // Another session allocates values before each read that begins a turn.
+	heldAtCommit  atomic.Bool // The value of held at the latest commit.
 }
 
 func (b *rival) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
@@ -52,6 +53,11 @@ func (s rivalSequence) Swap(ctx context.Context, owner uint64, q engine.Swap) (e
 }
 
 func (s rivalSequence) Turn(ctx context.Context, owner uint64, do engine.TurnAction) (engine.TurnResult, error) {
+	if do == engine.TurnRead && s.b.overtakesRead.Load() {
+		if _, _, err := s.NextRange(ctx, 0, 50, false); err != nil {
+			return engine.TurnResult{}, err
+		}
+	}
 	if do != engine.TurnContinue && !s.b.held.Swap(true) {
 		s.b.turns.Add(1)
 	}
@@ -165,6 +171,21 @@ func TestEveryReadIsCompared(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: got %q (%s), want %q", sql, got, r.message, want)
 		}
+	}
+}
+
+// A raise in the trigger of one row does not depend on the nextval in that of an earlier row.
+func TestTriggerOfLaterRowReadsAgain(t *testing.T) {
+	c, b := startRival(t)
+	c.exec(`CREATE FUNCTION import() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
+			IF NEW.id IS NULL THEN NEW.id := nextval('s');
+			ELSIF NEW.id > (SELECT last_value FROM s) THEN PERFORM setval('s', NEW.id); END IF;
+			RETURN NEW; END$$;
+		CREATE TRIGGER import BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION import()`)
+
+	b.overtakesRead.Store(true)
+	if r := c.ask(query("INSERT INTO t VALUES (NULL), (5000)")); !slices.Equal(r.other, []string{"INSERT 0 2"}) {
+		t.Errorf("got %+v, want no warning", r)
 	}
 }
 

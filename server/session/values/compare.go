@@ -72,7 +72,9 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 	if r.spare && !claims {
 		return nil
 	}
-	r.entry.claimed = r.entry.claimed || claims
+	if claims {
+		r.entry.discardsLeft = discardsAfterClaim
+	}
 
 	var size uint64
 	a := s.State.watch.argumentOf(seq.OID)

@@ -247,9 +247,39 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		s.expect("62", s.position())
 	})
 
+	t.Run("a caller's read does not replace its function's nextval", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.outlook = values.Outlook{Scope: 3, Outer: 2, Effect: setvals.Possible}
+		v := s.nextval()
+		s.state.EndScope(1, 3)
+		s.elsewhere(10)
+
+		s.outlook = values.Outlook{Scope: 2, Outer: 1, Effect: setvals.Possible}
+		s.lastValue()
+		s.expect("110 1", s.setval(v+99, true), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("the cached values of several triggers can be given back", func(t *testing.T) {
+		s := newSetter(t, 20)
+		for i, read := range []func() int64{s.nextval, s.nextval, s.lastValue, s.nextval} {
+			s.outlook = values.Outlook{Scope: uint64(i + 2), Outer: 1, Effect: setvals.Possible}
+			read()
+			s.state.EndScope(1, s.outlook.Scope)
+		}
+		s.expect("11 11f", s.setval(11, false), s.position())
+	})
+
+	t.Run("a block after seqd.advance", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Computed}
+		s.expect("20", outcome(s.caller().Advance(s, s.seq, 20)))
+		s.elsewhere(10)
+		s.expect("130 0", s.setval(s.nextval()+99, true), fmt.Sprint(s.warnings))
+	})
+
 	t.Run("the trigger of the next row reads again", func(t *testing.T) {
 		s := newSetter(t, 1)
-		s.outlook = values.Outlook{Scope: 2, Effect: setvals.Possible}
+		s.outlook = values.Outlook{Scope: 2, Outer: 1, Effect: setvals.Possible}
 		s.nextval()
 		s.state.EndScope(1, 2)
 		s.elsewhere(50)
@@ -487,12 +517,12 @@ func TestCachedValues(t *testing.T) {
 		s.expect("40001", s.setval(v+99, true))
 		s.state.EndStatement(1)
 
-		s.nextval() // The first row of the retry takes no block.
-		s.outlook.Scope++
+		s.nextval() // The first statement of the retry takes no block.
+		s.state.EndStatement(1)
 		s.expect("312 1", s.setval(s.nextval()+99, true), fmt.Sprint(s.node.requests))
 		s.state.EndStatement(1)
 
-		for range 2 {
+		for range 9 { // The last statement uses the node cache again.
 			s.nextval()
 			s.state.EndStatement(1)
 		}

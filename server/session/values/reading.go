@@ -1,6 +1,8 @@
 package values
 
 import (
+	"math"
+
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/server/sql/setvals"
@@ -125,7 +127,7 @@ func (s *Caller) noteAllocation(c *Call) {
 	switch {
 	case !r.continues():
 		r.restart(start, at)
-	case c.cached && r.allocated && !sequence.MovesBackward(start, r.own, increment):
+	case c.cached && !sequence.MovesBackward(start, r.own, increment):
 		// The statement has fetched these values itself.
 	case c.cached:
 		r.own = start
@@ -226,8 +228,15 @@ func (s *Caller) Saw(oid engine.OID, at sequence.State) {
 		return
 	}
 
-	if e, err := s.entryFor(oid); err == nil {
-		s.noteRead(e, at)
+	e, err := s.entryFor(oid)
+	if err != nil {
+		return
+	}
+
+	// Such a read takes no turn, so a gap before the next read is normal. The block is assumed to start there.
+	s.noteRead(e, at)
+	if r := s.State.readingOf(e); !r.allocated {
+		r.readIn = math.MaxUint64
 	}
 }
 
@@ -247,6 +256,12 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 
 	r := s.State.readingOf(e)
 	a := s.State.watch.argumentOf(e.oid)
+
+	// The nextval of a function that has returned, such as the trigger of an earlier row, was not for this setval.
+	if hasReturned := s.Outlook.Outer < r.readIn && r.readIn < s.Outlook.Scope; hasReturned && !r.at.Same(at) {
+		r.allocated = false
+	}
+
 	switch {
 	case !r.continues():
 		r.enter(s.Outlook.Scope)

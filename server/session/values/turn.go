@@ -16,7 +16,9 @@ import (
 type Outlook struct {
 	// Scope identifies the statement, or the call of a function, that may call setval. Each gets one turn, and another
 	// after each setval, so that a long statement cannot keep delaying other sessions.
-	Scope  uint64
+	Scope uint64
+	// Outer identifies the caller of Scope. Later calls have higher numbers, so all scopes in between have returned.
+	Outer  uint64
 	Effect setvals.Effect
 }
 
@@ -65,20 +67,25 @@ func (s *Caller) wantsTurn(r *reading, isNextval bool) bool {
 	return true
 }
 
+// discardsAfterClaim is the value of entry.discardsLeft after a setval has claimed values.
+const discardsAfterClaim = 8
+
 // mayDiscardCache reports whether a nextval may discard cached values. It may if the expected setval has at least the
 // given effect, because that setval would discard them anyway.
 //
 // A setval in a branch that is never taken must not waste a cache in each call, or keep an offline sequence from
-// serving. It counts only in the first such statement after a setval has claimed values, so that a retry after a
-// conflict succeeds. To that end, mayDiscardCache moves entry.claimed to the statement's reading.
+// serving. It counts only in the next few statements after a setval has claimed values, so that a transaction succeeds
+// when it is retried after a conflict. mayDiscardCache deducts the running statement from those.
 func (s *Caller) mayDiscardCache(e *entry, least setvals.Effect) bool {
 	if s.Outlook.Effect != setvals.Possible {
 		return s.Outlook.Effect >= least
 	}
 
 	r := s.State.readingOf(e)
-	r.discards = r.discards || e.claimed
-	e.claimed = false
+	if !r.discards && e.discardsLeft > 0 {
+		r.discards = true
+		e.discardsLeft--
+	}
 	return r.discards
 }
 
@@ -206,10 +213,7 @@ func (t *State) EndScope(pid uint32, call uint64) {
 		if i < 0 {
 			return
 		}
-
-		r := t.watch.turns[i]
-		t.endTurn(pid, r)
-		r.allocated = false // The next read is for another setval, as in the trigger of the next row.
+		t.endTurn(pid, t.watch.turns[i])
 	}
 }
 
