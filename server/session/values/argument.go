@@ -21,6 +21,9 @@ type Argument struct {
 	reads     bool   // The evaluation has read the position after its nextval, and would see the spare range.
 	needsTurn bool   // The next attempt takes a turn.
 
+	probing bool           // The running attempt shows where the value comes from; see probe.
+	probed  sequence.State // The value of the attempt before it.
+
 	// spare is a range that the session has allocated for the next attempt, whose nextval returns the first value.
 	// That attempt cannot fail if its block has the same size, whatever the load or the distance to the leader.
 	spare      sequence.Block
@@ -67,6 +70,25 @@ func (w *watch) argumentOf(oid engine.OID) *Argument {
 // mayRepeat reports whether another evaluation would replace the reading. a may be nil.
 func (a *Argument) mayRepeat(r *reading) bool {
 	return a != nil && a.Repeatable && r.argument == a && a.conflicts < maxConflicts
+}
+
+// probe reports whether the arguments must be evaluated again before anything is compared. If other sessions have
+// received values between an earlier read and the nextval in the arguments, the block may start at either. A plain sum
+// must not fail because of the earlier read, and it is recognized by changing with its nextval. a may be nil.
+func (a *Argument) probe(p sequence.Params, r *reading, to sequence.State) (again bool) {
+	switch {
+	case a == nil:
+		return false
+	case a.probing:
+		a.probing = false
+		a.Repeatable = !to.Same(a.probed)
+		r.hasGap = r.hasGap && !a.Repeatable
+	case r.hasGap && a.mayRepeat(r):
+		a.probing = r.claims(p, r.from(p, to), to)
+		a.probed = to
+	}
+
+	return a.probing
 }
 
 // rangeSize returns the number of values from the nextval up to a position, or 0 if a range cannot replace them.

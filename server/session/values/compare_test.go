@@ -239,6 +239,26 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		s.expect("1", fmt.Sprint(s.warnings))
 	})
 
+	for name, c := range map[string]struct {
+		value func(first, second int64) int64 // The first nextval returns 11, and the second 22.
+		want  string                          // The result, the position and the number of warnings.
+	}{
+		"a sum":                   {func(_, v int64) int64 { return v + 99 }, "122 122 0"},
+		"a sum with a minimum":    {func(_, v int64) int64 { return max(v+99, 50) }, "122 122 0"},
+		"a raise":                 {func(_, v int64) int64 { return max(v, 15) }, "22 22 0"},
+		"a step back":             {func(_, v int64) int64 { return v - 5 }, "18 23 0"},
+		"the first block, ahead":  {func(u, v int64) int64 { return max(u+99, v) }, "110 110 1"},
+		"the first block, behind": {func(u, v int64) int64 { return min(u+5, v) }, "40001 23 0"},
+	} {
+		t.Run("a nextval in the arguments after a gap: "+name, func(t *testing.T) {
+			s := newSetter(t, 1)
+			first := s.nextval()
+			s.elsewhere(10)
+			got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return c.value(first, s.nextval()) }, true)
+			s.expect(c.want, got, s.position(), fmt.Sprint(s.warnings))
+		})
+	}
+
 	t.Run("a later turn does not cover a gap", func(t *testing.T) {
 		s := newSetter(t, 1)
 		v := s.nextval()

@@ -139,10 +139,6 @@ func (s *Caller) noteAllocation(c *Call) {
 		r.passGap(start, at, sameScope)
 	}
 
-	if a != nil && a.Repeatable {
-		r.hasGap = false // A plain sum must not fail because of an earlier nextval, so assume that it is one.
-	}
-
 	r.atTurn = r.turn
 	r.floor = earlier(r.floor, start, increment)
 	r.latest = latest
