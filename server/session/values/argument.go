@@ -21,8 +21,8 @@ type Argument struct {
 	reads     bool   // The evaluation has read the position after its nextval, and would see the spare range.
 	needsTurn bool   // The next attempt takes a turn.
 
-	probing bool           // The running attempt shows where the value comes from; see probe.
-	probed  sequence.State // The value of the attempt before it.
+	probing              bool           // The running attempt shows where the value comes from; see probe.
+	probedFrom, probedTo sequence.State // The position before the previous attempt's nextval, and that attempt's value.
 
 	// spare is a range that the session has allocated for the next attempt, whose nextval returns the first value.
 	// That attempt cannot fail if its block has the same size, whatever the load or the distance to the leader.
@@ -80,15 +80,20 @@ func (a *Argument) probe(p sequence.Params, r *reading, to sequence.State) (agai
 	case a == nil:
 		return false
 	case a.probing:
+		a.Repeatable = a.hasChanged(to) || r.start.Same(a.probedFrom)
 		a.probing = false
-		a.Repeatable = !to.Same(a.probed)
 		r.hasGap = r.hasGap && !a.Repeatable
 	case r.hasGap && a.mayRepeat(r):
-		a.probing = r.claims(p, r.from(p, to), to)
-		a.probed = to
+		a.probing = r.claims(p, r.from(p, to), to) || r.claims(p, r.at, to) // The later read can have the lower position.
+		a.probedFrom, a.probedTo = r.start, to
 	}
 
 	return a.probing
+}
+
+// hasChanged reports whether a probe has found that the value follows the nextval. a may be nil.
+func (a *Argument) hasChanged(to sequence.State) bool {
+	return a != nil && a.probing && !to.Same(a.probedTo)
 }
 
 // rangeSize returns the number of values from the nextval up to a position, or 0 if a range cannot replace them.

@@ -3,6 +3,7 @@ package values_test
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,12 @@ func (s *session) id() engine.SequenceID {
 // elsewhere lets another session allocate n values of "s".
 func (s *session) elsewhere(n uint64) {
 	_, _, err := s.node.Backend.Sequence(s.id()).NextRange(s.t.Context(), 2, n, false)
+	s.must(err)
+}
+
+// setElsewhere lets another session call setval on "s".
+func (s *session) setElsewhere(v int64) {
+	_, err := s.node.Backend.Sequence(s.id()).SetVal(s.t.Context(), 2, sequence.State{LastValue: v, IsCalled: true}, 0)
 	s.must(err)
 }
 
@@ -258,6 +265,60 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 			s.expect(c.want, got, s.position(), fmt.Sprint(s.warnings))
 		})
 	}
+
+	t.Run("a sum after a gap and a restart", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.elsewhere(100)
+		s.nextval()
+		s.setElsewhere(1)
+		s.expect("12 12 0", s.sum(9), s.position(), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("a sum whose nextval returns the same value again", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.nextval()
+		s.elsewhere(10)
+		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 {
+			s.setElsewhere(21)
+			return s.nextval() + 9
+		}, true)
+		s.expect("31 31 0", got, s.position(), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("a sum after a cached value and two gaps", func(t *testing.T) {
+		s := newSetter(t, 20)
+		s.next(values.Plain)
+		for range 2 {
+			s.elsewhere(20)
+			s.lastValue()
+		}
+		s.expect("100 100 0", s.sum(29), s.position(), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("an earlier function's nextval does not hide a gap", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.outlook = values.Outlook{Scope: 2, Outer: 1, Effect: setvals.Possible}
+		s.nextval()
+		s.state.EndScope(1, 2)
+
+		s.outlook.Scope++
+		v := s.lastValue()
+		s.elsewhere(200)
+		s.lastValue()
+		s.expect("40001", s.setval(v+99, true))
+	})
+
+	t.Run("the statistics do not hide a gap", func(t *testing.T) {
+		for _, before := range []func(*session){func(*session) {}, func(s *session) { s.lastValue() }} {
+			s := newSetter(t, 1)
+			s.outlook = values.Outlook{Scope: 1, Effect: setvals.Computed}
+			before(s)
+			s.caller().Saw(s.seq, s.stored().State)
+			s.elsewhere(10)
+			s.lastValue()
+			s.expect("109 1", s.setval(10+99, true), fmt.Sprint(s.warnings))
+		}
+	})
 
 	t.Run("a later turn does not cover a gap", func(t *testing.T) {
 		s := newSetter(t, 1)
@@ -633,6 +694,16 @@ func TestBlockOfRecreatedSequence(t *testing.T) {
 	s = newSetter(t, 1)
 	s.node.beforeSwaps = []func(){recreate(s)}
 	s.expect("10 11", s.sum(9), s.next(values.Plain))
+
+	// The successor appears between the two attempts of a probe.
+	s = newSetter(t, 1)
+	s.nextval()
+	s.elsewhere(10)
+	once := sync.OnceFunc(func() { s.node.before = recreate(s) })
+	s.expect("10 11", s.setvalOf(values.Argument{Repeatable: true}, func() int64 {
+		defer once()
+		return s.nextval() + 9
+	}, true), s.next(values.Plain))
 
 	// The statement has already taken a block of the predecessor.
 	s = newSetter(t, 1)

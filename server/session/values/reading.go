@@ -1,8 +1,6 @@
 package values
 
 import (
-	"math"
-
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/server/sql/setvals"
@@ -36,6 +34,9 @@ type reading struct {
 	beforeGap sequence.State
 	hasGap    bool
 	readIn    uint64 // The Outlook.Scope of the latest read.
+	// onlySaw means that the only read came from Saw. It has no turn, so a gap is normal, and a nextval after it is
+	// assumed to start the block.
+	onlySaw bool
 
 	atLock sequence.State // The position when the session locked the sequence, if it has done so.
 
@@ -122,7 +123,7 @@ func (s *Caller) noteAllocation(c *Call) {
 		at.LastValue = e.cache.Last
 	}
 
-	sameScope := r.enter(s.Outlook.Scope)
+	sameScope := r.enter(s.Outlook.Scope) && !r.onlySaw
 	sameTurn := r.turn != 0 && r.turn == r.atTurn && c.Kind != Range
 	switch {
 	case !r.continues():
@@ -147,6 +148,7 @@ func (s *Caller) noteAllocation(c *Call) {
 	r.allocated = true
 	r.direct = r.direct || !c.cached || r.turn != 0
 	r.spare = spare
+	r.onlySaw = false
 }
 
 // restart begins a reading again.
@@ -229,11 +231,10 @@ func (s *Caller) Saw(oid engine.OID, at sequence.State) {
 		return
 	}
 
-	// Such a read takes no turn, so a gap before the next read is normal. The block is assumed to start there.
+	r := s.State.readingOf(e)
+	first := !r.continues()
 	s.noteRead(e, at)
-	if r := s.State.readingOf(e); !r.allocated {
-		r.readIn = math.MaxUint64
-	}
+	r.onlySaw = first
 }
 
 // noteRead adds a position that the statement has read to the reading of its sequence.
@@ -254,8 +255,11 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 	a := s.State.watch.argumentOf(e.oid)
 
 	// The nextval of a function that has returned, such as the trigger of an earlier row, was not for this setval.
-	if hasReturned := s.Outlook.Outer < r.readIn && r.readIn < s.Outlook.Scope; hasReturned && !r.at.Same(at) {
-		r.allocated = false
+	if hasReturned := s.Outlook.Outer < r.readIn && r.readIn < s.Outlook.Scope; hasReturned {
+		r.allocated = r.allocated && r.at.Same(at)
+		if r.allocated {
+			r.enter(s.Outlook.Scope)
+		}
 	}
 
 	switch {
@@ -276,4 +280,5 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 	r.floor = earlier(r.floor, floor, increment)
 	r.latest = at
 	r.direct = true
+	r.onlySaw = false
 }
