@@ -22,6 +22,7 @@ type Argument struct {
 	needsTurn bool   // The next attempt takes a turn.
 
 	probing              bool           // The running attempt shows where the value comes from; see probe.
+	follows              bool           // A probe has found that the value follows the nextval.
 	probedFrom, probedTo sequence.State // The position before the previous attempt's nextval, and that attempt's value.
 
 	// spare is a range that the session has allocated for the next attempt, whose nextval returns the first value.
@@ -80,11 +81,12 @@ func (a *Argument) probe(p sequence.Params, r *reading, to sequence.State) (agai
 	case a == nil:
 		return false
 	case a.probing:
-		a.Repeatable = a.hasChanged(to) || r.start.Same(a.probedFrom)
+		a.follows = a.hasChanged(to)
+		a.Repeatable = a.follows || r.start.Same(a.probedFrom)
 		a.probing = false
 		r.hasGap = r.hasGap && !a.Repeatable
 	case r.hasGap && a.mayRepeat(r):
-		a.probing = r.claims(p, r.from(p, to), to) || r.claims(p, r.at, to) // The later read can have the lower position.
+		a.probing = r.claims(p, r.from(p, to), to)
 		a.probedFrom, a.probedTo = r.start, to
 	}
 
@@ -93,7 +95,7 @@ func (a *Argument) probe(p sequence.Params, r *reading, to sequence.State) (agai
 
 // hasChanged reports whether a probe has found that the value follows the nextval. a may be nil.
 func (a *Argument) hasChanged(to sequence.State) bool {
-	return a != nil && a.probing && !to.Same(a.probedTo)
+	return a != nil && (a.follows || a.probing && !to.Same(a.probedTo))
 }
 
 // rangeSize returns the number of values from the nextval up to a position, or 0 if a range cannot replace them.

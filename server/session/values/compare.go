@@ -43,7 +43,8 @@ func (s *Caller) KeepsValues(seq *engine.Sequence, to sequence.State) bool {
 // from returns the position that a setval was computed from, as far as the session can tell.
 func (r *reading) from(p sequence.Params, to sequence.State) sequence.State {
 	withinOwn := !sequence.MovesBackward(to, r.own, p.Increment) && !r.claims(p, r.at, to)
-	if r.hasGap && !withinOwn {
+	wentBack := r.claims(p, r.at, to) && !r.claims(p, r.beforeGap, to) // As after a restart or a wraparound in the gap.
+	if r.hasGap && !withinOwn && !wentBack {
 		return r.beforeGap
 	}
 	return r.at

@@ -3,7 +3,6 @@ package values_test
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -272,6 +271,32 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		s.nextval()
 		s.setElsewhere(1)
 		s.expect("12 12 0", s.sum(9), s.position(), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("a raise after a gap and a restart", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.elsewhere(90)
+		s.nextval()
+		s.setElsewhere(1)
+		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return max(s.nextval(), 50) }, true)
+		s.expect("50 50 0", got, s.position(), fmt.Sprint(s.warnings))
+	})
+
+	t.Run("a later function's read does not erase a gap", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.outlook = values.Outlook{Scope: 2, Outer: 1, Effect: setvals.Possible}
+		v := s.nextval()
+		s.node.turn = 0 // The turn lapses.
+		s.elsewhere(10)
+		s.nextval()
+		s.state.EndScope(1, 2)
+
+		s.outlook.Scope++
+		s.lastValue()
+		s.state.EndScope(1, 3)
+
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Possible}
+		s.expect("110 1", s.setval(v+99, true), fmt.Sprint(s.warnings))
 	})
 
 	t.Run("a sum whose nextval returns the same value again", func(t *testing.T) {
@@ -695,15 +720,23 @@ func TestBlockOfRecreatedSequence(t *testing.T) {
 	s.node.beforeSwaps = []func(){recreate(s)}
 	s.expect("10 11", s.sum(9), s.next(values.Plain))
 
-	// The successor appears between the two attempts of a probe.
+	// The successor appears between the two attempts of a probe, and has a conflict too.
 	s = newSetter(t, 1)
 	s.nextval()
 	s.elsewhere(10)
-	once := sync.OnceFunc(func() { s.node.before = recreate(s) })
-	s.expect("10 11", s.setvalOf(values.Argument{Repeatable: true}, func() int64 {
-		defer once()
-		return s.nextval() + 9
-	}, true), s.next(values.Plain))
+	attempts := 0
+	s.expect("13", s.setvalOf(values.Argument{Repeatable: true}, func() int64 {
+		v := s.nextval()
+		switch attempts++; attempts {
+		case 1:
+			s.node.before = recreate(s)
+		case 2:
+			successor := engine.SequenceID{Database: s.database, Sequence: named(s.begin()).OID}
+			_, _, err := s.node.Backend.Sequence(successor).NextRange(t.Context(), 2, 2, false)
+			s.must(err)
+		}
+		return v + 9
+	}, true))
 
 	// The statement has already taken a block of the predecessor.
 	s = newSetter(t, 1)

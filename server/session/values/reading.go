@@ -258,7 +258,7 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 	if hasReturned := s.Outlook.Outer < r.readIn && r.readIn < s.Outlook.Scope; hasReturned {
 		r.allocated = r.allocated && r.at.Same(at)
 		if r.allocated {
-			r.enter(s.Outlook.Scope)
+			r.readIn = s.Outlook.Scope
 		}
 	}
 
