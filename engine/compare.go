@@ -43,10 +43,7 @@ func (s *Store) setValState(seq *Sequence, c *SetVal) (sequence.State, *sqlstate
 		return c.State, nil
 	}
 
-	later := c.State
-	if sequence.MovesBackward(later, exact, seq.Params.Increment) {
-		later = exact
-	}
+	later := sequence.Later(c.State, exact, seq.Params.Increment)
 	later.LogCount = 0
 
 	return later, nil

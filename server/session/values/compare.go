@@ -136,7 +136,8 @@ func (s *Caller) swap(h Setter, r *reading, seq *engine.Sequence, q engine.Swap)
 		p.Set(q.To)
 		return engine.SwapResult{Outcome: engine.Swapped}, nil
 	case p != nil:
-		at := later(p.State, r.atLock, seq.Params.Increment) // The statement may have restarted the sequence.
+		// The statement may have restarted the sequence.
+		at := sequence.Later(p.State, r.atLock, seq.Params.Increment)
 		return engine.SwapResult{Outcome: engine.SwapConflict, At: at}, nil
 	case passesOthers:
 		at, err := s.sharedPosition(e)
@@ -189,7 +190,7 @@ func (s *Caller) swapInMemory(r *reading, q engine.Swap) (engine.SwapResult, err
 // moveForward moves a sequence from the position now to a later one, but never backward. Like every setval, it
 // invalidates the cached values even if the position stays the same.
 func (s *Caller) moveForward(e *entry, seq *engine.Sequence, now, to sequence.State) error {
-	to = later(to, now, seq.Params.Increment)
+	to = sequence.Later(to, now, seq.Params.Increment)
 	to.LogCount = 0
 
 	if p := s.private(e.oid); p != nil {

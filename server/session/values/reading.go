@@ -134,14 +134,14 @@ func (s *Caller) noteAllocation(c *Call) {
 		r.own = start
 		r.at = at
 	case sameTurn || s.directlyFollows(r, c.Block.First): // A time-ordered sequence skips values by itself.
-		r.own = earlier(r.own, start, increment) // A CYCLE sequence may have wrapped around.
+		r.own = sequence.Earlier(r.own, start, increment) // A CYCLE sequence may have wrapped around.
 		r.at = at
 	default:
 		r.passGap(start, at, sameScope)
 	}
 
 	r.atTurn = r.turn
-	r.floor = earlier(r.floor, start, increment)
+	r.floor = sequence.Earlier(r.floor, start, increment)
 	r.latest = latest
 	r.start = start
 	r.argument = a
@@ -189,22 +189,6 @@ func (s *Caller) directlyFollows(r *reading, v int64) bool {
 
 	next, _, err := sequence.Reserve(seq.Params, r.at, 1)
 	return err == nil && next.First == v
-}
-
-// earlier returns the position that a sequence reaches first.
-func earlier(a, b sequence.State, increment int64) sequence.State {
-	if sequence.MovesBackward(a, b, increment) {
-		return a
-	}
-	return b
-}
-
-// later returns the position that a sequence reaches last.
-func later(a, b sequence.State, increment int64) sequence.State {
-	if sequence.MovesBackward(a, b, increment) {
-		return b
-	}
-	return a
 }
 
 // Read is like Position, for a statement that can call setval.
@@ -277,7 +261,7 @@ func (s *Caller) noteRead(e *entry, at sequence.State) {
 		}
 	}
 
-	r.floor = earlier(r.floor, floor, increment)
+	r.floor = sequence.Earlier(r.floor, floor, increment)
 	r.latest = at
 	r.direct = true
 	r.onlySaw = false
