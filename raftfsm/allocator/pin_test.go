@@ -9,6 +9,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/locktable"
 )
 
 func TestUnmoved(t *testing.T) {
@@ -46,13 +47,13 @@ func TestPinChecksSequenceLock(t *testing.T) {
 		{nil, nil},
 		{[]string{"new leader", "reclaim"}, nil},
 		{[]string{"unlock", "lock"}, nil},
-		{[]string{"unlock"}, ErrLocksLost},
-		{[]string{"drop"}, ErrLocksLost},
-		{[]string{"unlock", "other locks"}, ErrLocksLost},
-		{[]string{"unlock", "other calls nextval", "lock"}, ErrLocksLost},
-		{[]string{"new leader"}, ErrLocksLost},
-		{[]string{"new leader", "other calls nextval", "reclaim"}, ErrLocksLost},
-		{[]string{"new leader", "other locks", "other unlocks", "reclaim"}, ErrLocksLost},
+		{[]string{"unlock"}, locktable.ErrLocksLost},
+		{[]string{"drop"}, locktable.ErrLocksLost},
+		{[]string{"unlock", "other locks"}, locktable.ErrLocksLost},
+		{[]string{"unlock", "other calls nextval", "lock"}, locktable.ErrLocksLost},
+		{[]string{"new leader"}, locktable.ErrLocksLost},
+		{[]string{"new leader", "other calls nextval", "reclaim"}, locktable.ErrLocksLost},
+		{[]string{"new leader", "other locks", "other unlocks", "reclaim"}, locktable.ErrLocksLost},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newFakeLog(t, 0, nil)
@@ -107,10 +108,10 @@ func TestPinDelaysUnlock(t *testing.T) {
 		return unpin
 	}
 
-	pin(ErrLocksLost, granted, LockedSequence{ID: unlocked.id}) // This must leave no pin behind.
+	pin(locktable.ErrLocksLost, granted, LockedSequence{ID: unlocked.id}) // This must leave no pin behind.
 	first, second := pin(nil, granted), pin(nil, granted)
 	l.a.Unlock(1)
-	pin(ErrLocksLost, granted)
+	pin(locktable.ErrLocksLost, granted)
 	first(0)
 
 	if s.lockedBy.Load() != 1 {

@@ -203,7 +203,11 @@ func TestWaitingSwap(t *testing.T) {
 			r, err = s.Swap(ctx, 1, blockOf(1, 100))
 			done <- err
 		}()
-		waits(t, done, "the swap")
+
+		synctest.Wait()
+		if len(done) > 0 {
+			t.Fatalf("the swap did not wait (%v)", <-done)
+		}
 
 		return func() (engine.SwapResult, error) {
 			err := <-done

@@ -9,6 +9,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/raftfsm/locktable"
 )
 
 // someTurn is the length of the turns in these tests. It is much longer than a commit.
@@ -235,17 +236,21 @@ func TestNextTurnLetsOthersGoFirst(t *testing.T) {
 }
 
 func TestWaitForLockEndsTurn(t *testing.T) {
-	for name, acquire := range map[string]func(l *fakeLog, other *Sequence, x *transaction) error{
-		"advisory": func(l *fakeLog, _ *Sequence, x *transaction) error {
-			_, err := l.a.LockTag(x.t.Context(), x.owner, tag(1), TagRequest{Exclusive: true})
+	for name, acquire := range map[string]func(t *testing.T, l *fakeLog, other *Sequence, owner uint64) error{
+		"advisory": func(t *testing.T, l *fakeLog, _ *Sequence, owner uint64) error {
+			_, err := l.a.LockTable().LockTag(t.Context(), owner, tag(1), locktable.TagRequest{Exclusive: true})
 			return err
 		},
-		"row": func(_ *fakeLog, _ *Sequence, x *transaction) error {
-			_, err := x.ask(RowsLock, someRow(1), engine.ForUpdate)
+		"row": func(t *testing.T, l *fakeLog, _ *Sequence, owner uint64) error {
+			_, err := l.a.LockTable().LockRows(t.Context(), emptyLog{}, owner, locktable.RowRequest{
+				Do:     locktable.RowsLock,
+				Ticket: 1,
+				Locks:  []locktable.RowLock{{Tag: engine.LockTag{Class: engine.LockRow}, Modes: engine.ForUpdate}},
+			})
 			return err
 		},
-		"sequence": func(l *fakeLog, other *Sequence, x *transaction) error {
-			_, err := l.a.Lock(x.t.Context(), x.owner, other.id)
+		"sequence": func(t *testing.T, l *fakeLog, other *Sequence, owner uint64) error {
+			_, err := l.a.Lock(t.Context(), owner, other.id)
 			return err
 		},
 	} {
@@ -254,7 +259,7 @@ func TestWaitForLockEndsTurn(t *testing.T) {
 				other := l.create("other", nil)
 				third := l.create("third", nil)
 				takeTurn(t, s, 2, engine.TurnRead)
-				must.OK(t, acquire(l, other, &transaction{t: t, a: l.a, owner: 2}))
+				must.OK(t, acquire(t, l, other, 2))
 				if !hasTurn(s, 2) {
 					t.Fatal("a lock that was free has ended the turn")
 				}
@@ -262,7 +267,7 @@ func TestWaitForLockEndsTurn(t *testing.T) {
 				s.EndTurn(2, takeTurn(t, s, 2, engine.TurnRead).Turn)
 				takeTurn(t, s, 1, engine.TurnRead)
 				takeTurn(t, third, 1, engine.TurnRead)
-				done, _ := later(func() error { return acquire(l, other, &transaction{t: t, a: l.a, owner: 1}) })
+				done, _ := later(func() error { return acquire(t, l, other, 1) })
 				if *done || hasTurn(s, 1) || hasTurn(third, 1) {
 					t.Errorf("the session has kept a turn, or has not waited (%t)", *done)
 				}

@@ -19,6 +19,7 @@ import (
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/locktable"
 	"seqd/raftfsm/peer"
 )
 
@@ -186,7 +187,7 @@ func (c *fakeCluster) lead(i int) {
 	c.mu.Unlock()
 
 	_ = n.fsm.WaitApplied(c.ctx, barrier)
-	n.allocator.StartGracePeriod(c.names())
+	n.allocator.LockTable().StartGracePeriod(c.names())
 	n.leases.Open(term)
 	n.allocator.Start(term)
 	n.serve(term)
@@ -264,10 +265,10 @@ func (n *fakeNode) apply() {
 // propose appends a command to the log if the session still holds its locks.
 func (n *fakeNode) propose(id codec.Request, h allocator.Locks, cmd engine.Command) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, cmd)
-	if err == allocator.ErrLocksLost {
+	if err == locktable.ErrLocksLost {
 		r, err := n.log(codec.Entry{Request: id, Command: allocator.Rejected(cmd)})
 		if err == nil && !r.Repeated {
-			r.Result.Err = allocator.ErrLocksLost
+			r.Result.Err = locktable.ErrLocksLost
 		}
 		return r, err
 	}
@@ -446,14 +447,14 @@ func (n *fakeNode) Locks() []engine.LockState {
 func (n *fakeNode) Unlock(owner uint64) { n.allocator.Unlock(owner) }
 
 func (n *fakeNode) LockTag(
-	ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest,
+	ctx context.Context, owner uint64, tag engine.LockTag, r locktable.TagRequest,
 ) (bool, error) {
 	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
-	return n.allocator.LockTag(ctx, owner, tag, r)
+	return n.allocator.LockTable().LockTag(ctx, owner, tag, r)
 }
 
-func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
-	return n.allocator.LockRows(ctx, n, owner, q)
+func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q locktable.RowRequest) (locktable.RowAnswer, error) {
+	return n.allocator.LockTable().LockRows(ctx, n, owner, q)
 }
 
 func (n *fakeNode) Announce(index uint64) { n.announced.Store(index) }
@@ -461,10 +462,12 @@ func (n *fakeNode) Announce(index uint64) { n.announced.Store(index) }
 func (n *fakeNode) AnnounceTo(_ string, index uint64) { n.Announce(index) }
 
 func (n *fakeNode) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
-	n.allocator.UnlockTag(owner, tag, exclusive)
+	n.allocator.LockTable().UnlockTag(owner, tag, exclusive)
 }
 
-func (n *fakeNode) LocksReclaimed(node string) error      { return n.allocator.LocksReclaimed(node) }
+func (n *fakeNode) LocksReclaimed(node string) error {
+	return n.allocator.LockTable().LocksReclaimed(node)
+}
 func (*fakeNode) WallTime(context.Context) (int64, error) { return time.Now().UnixMilli(), nil }
 
 func (n *fakeNode) Checkpoint(context.Context) error {

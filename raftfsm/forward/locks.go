@@ -9,6 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/locktable"
 )
 
 // locks tracks the sequence locks that the sessions on this node hold.
@@ -81,7 +82,7 @@ func (b *Backend) reclaimSequences(owner uint64) error {
 		p, err := b.lock(ctx, owner, s.ID, true)
 		cancel()
 		if err != nil || !s.Unmoved(p) {
-			return allocator.ErrLocksLost
+			return locktable.ErrLocksLost
 		}
 	}
 

@@ -11,6 +11,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/locktable"
 	"seqd/raftfsm/logtest"
 )
 
@@ -55,13 +56,13 @@ func someRequests() map[byte]request {
 		},
 	}
 	rows := q
-	rows.rows = allocator.RowRequest{
-		Do:           allocator.RowsReclaim,
+	rows.rows = locktable.RowRequest{
+		Do:           locktable.RowsReclaim,
 		Ticket:       9,
 		Top:          8,
 		Count:        7,
 		ValidThrough: 6,
-		Locks: []allocator.RowLock{{
+		Locks: []locktable.RowLock{{
 			Tag:    tagged.tags[0].tag,
 			Modes:  engine.ForUpdate | engine.Writing,
 			Ticket: 8,
@@ -75,7 +76,7 @@ func someRequests() map[byte]request {
 	reclaimed := q
 	execute.locks = allocator.Locks{
 		Top:       9,
-		Tags:      []allocator.LockedTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
+		Tags:      []locktable.LockedTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
 		Sequences: []allocator.LockedSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}},
 	}
 	reclaimed.node = "n1"

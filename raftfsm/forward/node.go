@@ -8,6 +8,7 @@ import (
 	"seqd/engine/counters"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/locktable"
 	"seqd/raftfsm/peer"
 )
 
@@ -92,15 +93,15 @@ type Node interface {
 	// Execute proposes a session's command, provided that the session still holds the listed locks. The state
 	// machine executes each request ID at most once.
 	Execute(context.Context, codec.Request, allocator.Locks, engine.Command) (engine.Result, error)
-	// CheckLocks returns allocator.ErrLocksLost unless the session still holds the listed locks.
+	// CheckLocks returns locktable.ErrLocksLost unless the session still holds the listed locks.
 	CheckLocks(context.Context, allocator.Locks) error
 	Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error)
 	AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error
 	Unlock(owner uint64)
-	LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest) (bool, error)
+	LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r locktable.TagRequest) (bool, error)
 	UnlockTag(owner uint64, tag engine.LockTag, exclusive bool)
 	LocksReclaimed(node string) error
-	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
+	LockRows(ctx context.Context, owner uint64, q locktable.RowRequest) (locktable.RowAnswer, error)
 	// Announce prompts the followers to apply the Raft log up to index without delay. AnnounceTo does so only if
 	// the named follower needs it.
 	Announce(index uint64)

@@ -7,6 +7,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/locktable"
 )
 
 // This file contains the leader's side of the advisory lock protocol that tag_locks.go describes, and the wire encoding
@@ -22,7 +23,7 @@ func (s *Server) lockTag(ctx context.Context, q *request) ([]byte, error) {
 	}
 	defer done()
 
-	got, err := s.grantTag(ctx, q.gateway, k, allocator.TagRequest{Exclusive: k.exclusive, Try: q.try})
+	got, err := s.grantTag(ctx, q.gateway, k, locktable.TagRequest{Exclusive: k.exclusive, Try: q.try})
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +42,7 @@ func (s *Server) lockTag(ctx context.Context, q *request) ([]byte, error) {
 func (s *Server) renewTags(ctx context.Context, q *request) ([]byte, error) {
 	var answer []byte
 	for _, k := range q.tags {
-		ok, err := s.grantTag(ctx, q.gateway, k, allocator.TagRequest{Exclusive: k.exclusive, Again: true})
+		ok, err := s.grantTag(ctx, q.gateway, k, locktable.TagRequest{Exclusive: k.exclusive, Again: true})
 		if err != nil {
 			return nil, err
 		}
@@ -52,8 +53,8 @@ func (s *Server) renewTags(ctx context.Context, q *request) ([]byte, error) {
 }
 
 // grantTag acquires a lock for a session on another node. The lock is released automatically unless that node
-// renews it within allocator.LockLease.
-func (s *Server) grantTag(ctx context.Context, gateway uint64, k ownedTag, r allocator.TagRequest) (bool, error) {
+// renews it within locktable.LockLease.
+func (s *Server) grantTag(ctx context.Context, gateway uint64, k ownedTag, r locktable.TagRequest) (bool, error) {
 	tag := leasedTag{s.gateways.owner(gateway, k.owner), k.tag, k.exclusive}
 
 	// If the session already has a lease on this lock, extend the lease first. Otherwise the old lease could expire
@@ -101,7 +102,7 @@ func (g *gateways) extendTag(gateway uint64, k leasedTag, create bool) {
 	}
 
 	var lease *time.Timer
-	lease = time.AfterFunc(allocator.LockLease, func() {
+	lease = time.AfterFunc(locktable.LockLease, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if g.tags[k] == lease {

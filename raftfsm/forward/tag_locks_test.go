@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/locktable"
 )
 
 func advisory(n uint64) engine.LockTag {
@@ -122,7 +122,7 @@ func TestAdvisoryLocksOfUnreachableNodeExpire(t *testing.T) {
 			}
 
 			holder.isolated.Store(true)
-			time.Sleep(allocator.LockLease - time.Millisecond)
+			time.Sleep(locktable.LockLease - time.Millisecond)
 			if leader.tryAdvisory(t, 1, 7, nil) {
 				t.Fatalf("exclusive=%t: the lock was released before its lease expired", exclusive)
 			}

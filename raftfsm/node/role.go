@@ -123,7 +123,7 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	n.offline.Open(term)
 
 	if len(n.servers()) > 1 {
-		n.allocator.StartGracePeriod(n.succession.members(n.servers()))
+		n.allocator.LockTable().StartGracePeriod(n.succession.members(n.servers()))
 	}
 
 	n.workers.Start()

@@ -11,6 +11,7 @@ import (
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/locktable"
 	"seqd/raftfsm/node/internal/rafttest"
 )
 
@@ -114,7 +115,7 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 	for name, held := range map[string]allocator.Locks{
 		"row": {Owner: me, Top: 1},
 		"advisory": {Owner: me,
-			Tags: []allocator.LockedTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
+			Tags: []locktable.LockedTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
 		"sequence": {Owner: me, Sequences: []allocator.LockedSequence{{ID: id, At: at}}},
 	} {
 		def, _, _ := n.fsm.Sequence(id)
@@ -123,7 +124,7 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 			Writes:   []engine.Write{&engine.DropSequence{OID: id.Sequence, Expect: def.Version}},
 		}
 		r, err := n.Execute(t.Context(), codec.Request{}, held, drop)
-		if _, exists := n.Replicated(id); err != nil || r.Err != allocator.ErrLocksLost || !exists {
+		if _, exists := n.Replicated(id); err != nil || r.Err != locktable.ErrLocksLost || !exists {
 			t.Fatalf("DROP without its %s lock: result %v, error %v, sequence exists: %v; want ErrLocksLost",
 				name, r.Err, err, exists)
 		}

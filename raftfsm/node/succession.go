@@ -9,12 +9,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/lease"
+	"seqd/raftfsm/locktable"
 )
 
 // succession tracks leader changes and recent members of the cluster. A new leader needs this information to let
-// sessions reacquire the locks that they held under the previous leader (see allocator/reclaim.go).
+// sessions reacquire the locks that they held under the previous leader (see locktable/reclaim.go).
 type succession struct {
 	began atomic.Uint64 // Log index at which the latest leader began to serve.
 
@@ -32,7 +32,7 @@ func (s *succession) observeLease(index uint64, before, now lease.Record) {
 }
 
 // members records the cluster's current members, and returns the IDs of the nodes whose sessions may hold locks. A
-// removed node stays in the result for the duration allocator.LockLease.
+// removed node stays in the result for the duration locktable.LockLease.
 func (s *succession) members(servers []raft.Server) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,6 +46,6 @@ func (s *succession) members(servers []raft.Server) []string {
 		s.seen[string(x.ID)] = now
 	}
 
-	maps.DeleteFunc(s.seen, func(_ string, at time.Time) bool { return now.Sub(at) > allocator.LockLease })
+	maps.DeleteFunc(s.seen, func(_ string, at time.Time) bool { return now.Sub(at) > locktable.LockLease })
 	return slices.Collect(maps.Keys(s.seen))
 }

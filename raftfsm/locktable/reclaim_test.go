@@ -1,4 +1,4 @@
-package allocator
+package locktable
 
 import (
 	"testing"
@@ -23,22 +23,22 @@ func TestReclaimAfterAnotherHolder(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := startedForLocks()
-				defer a.Stop()
+				l := startedLeader()
+				defer l.stop()
 
 				reclaim := func(k engine.LockTag) bool {
-					got, err := a.LockTag(bounded(t), 1, k, TagRequest{Exclusive: x.reclaims, Again: true})
+					got, err := l.LockTag(t.Context(), 1, k, TagRequest{Exclusive: x.reclaims, Again: true})
 					if err != nil {
 						t.Fatal(err)
 					}
 					return got
 				}
 
-				if err := ended(t, lockAsync(t.Context(), a, 2, 7, x.between), "the other session"); err != nil {
+				if err := ended(t, lockAsync(t.Context(), l, 2, 7, x.between), "the other session"); err != nil {
 					t.Fatal(err)
 				}
 
-				a.UnlockTag(2, tag(7), x.between)
+				l.UnlockTag(2, tag(7), x.between)
 				if got := reclaim(tag(7)); got != x.want {
 					t.Errorf("the reclaim returned %t, want %t", got, x.want)
 				}

@@ -1,4 +1,4 @@
-package allocator
+package locktable
 
 import (
 	"testing"
@@ -24,7 +24,7 @@ func someRow(id uint64) engine.LockTag {
 // transaction requests locks in the same way as a node does for one of its sessions.
 type transaction struct {
 	t           *testing.T
-	a           *Allocator
+	l           *leader
 	owner       uint64
 	ticket, top uint64
 }
@@ -33,16 +33,16 @@ const someLease = 8 * time.Second
 
 func transactions(t *testing.T, play func(x, y, z *transaction)) {
 	synctest.Test(t, func(t *testing.T) {
-		a := startedForLocks()
-		defer a.Stop()
+		l := startedLeader()
+		defer l.stop()
 
-		play(&transaction{t: t, a: a, owner: 1}, &transaction{t: t, a: a, owner: 2}, &transaction{t: t, a: a, owner: 3})
+		play(&transaction{t: t, l: l, owner: 1}, &transaction{t: t, l: l, owner: 2}, &transaction{t: t, l: l, owner: 3})
 		time.Sleep(4 * someLease)
 
-		a.locks.mu.Lock()
-		defer a.locks.mu.Unlock()
+		l.mu.Lock()
+		defer l.mu.Unlock()
 
-		if l := &a.locks; len(l.tagged)+len(l.txs)+len(l.owned)+len(l.waits) > 0 {
+		if len(l.tagged)+len(l.txs)+len(l.owned)+len(l.waits) > 0 {
 			t.Errorf("lock state was leaked: %v, %v, %v, %v", l.tagged, l.txs, l.owned, l.waits)
 		}
 	})
@@ -50,7 +50,7 @@ func transactions(t *testing.T, play func(x, y, z *transaction)) {
 
 func (x *transaction) ask(do RowAction, tag engine.LockTag, modes engine.LockModes) (RowAnswer, error) {
 	x.ticket++
-	r, err := x.a.LockRows(x.t.Context(), emptyLog{}, x.owner,
+	r, err := x.l.LockRows(x.t.Context(), emptyLog{}, x.owner,
 		RowRequest{
 			Do:     do,
 			Ticket: x.ticket,
@@ -83,7 +83,7 @@ func (x *transaction) awaits(tag engine.LockTag, modes engine.LockModes) (done *
 }
 
 func (x *transaction) pin() func(uint64) {
-	unpin, err := x.a.Pin(Locks{Owner: x.owner, Top: x.top}, &engine.Commit{
+	unpin, err := x.l.Pin(Held{Owner: x.owner, Top: x.top}, &engine.Commit{
 		Database: someTable.Database,
 		Ticket:   x.top,
 		Rows:     []engine.ChangeRows{{Table: 16400, Touch: true}},

@@ -1,4 +1,4 @@
-package allocator
+package locktable
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 )
 
 // taggedLock is the state of a lock that is identified by an engine.LockTag: an advisory lock, or a lock on a table,
-// row, unique key or name. It exists only while the lock is held or awaited. locks.mu guards it and all other state
+// row, unique key or name. It exists only while the lock is held or awaited. Table.mu guards it and all other state
 // in this file.
 type taggedLock struct {
 	tag      engine.LockTag
@@ -59,15 +59,15 @@ type TagRequest struct {
 // of waiting for an unavailable lock. A session may hold the same tag in both shared and exclusive mode. Repeated
 // acquisitions are not counted, so the caller must count them. Waiters are served in arrival order, and a deadlock
 // fails with 40P01 (deadlock_detected).
-func (a *Allocator) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r TagRequest) (bool, error) {
-	if err := a.Confirm(ctx); err != nil {
+func (l *Table) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r TagRequest) (bool, error) {
+	if err := l.config.Confirm(ctx); err != nil {
 		// This node may have been deposed, and a new leader may have granted the lock to another session.
 		return false, err
 	}
 
 	var timeout <-chan time.Time
 	for {
-		w, grace, err := a.locks.acquireTag(a, owner, tag, r)
+		w, grace, err := l.acquireTag(owner, tag, r)
 		switch {
 		case err != nil:
 			return false, err
@@ -85,14 +85,14 @@ func (a *Allocator) LockTag(ctx context.Context, owner uint64, tag engine.LockTa
 			case <-timeout:
 				return false, nil
 			case <-ctx.Done():
-				return false, canceled(ctx)
+				return false, l.config.Canceled(ctx)
 			}
 
 		case w == nil:
 			return false, nil
 		}
 
-		if err := a.waitForTag(ctx, w); err != nil {
+		if err := l.waitForTag(ctx, w); err != nil {
 			return false, err
 		}
 
@@ -102,12 +102,12 @@ func (a *Allocator) LockTag(ctx context.Context, owner uint64, tag engine.LockTa
 
 // waitForTag waits until w is granted its lock. It then confirms that this node is still the leader, because the
 // lock is valid only in that case.
-func (a *Allocator) waitForTag(ctx context.Context, w *tagWaiter) error {
-	if err := a.locks.await(ctx, w); err != nil {
+func (l *Table) waitForTag(ctx context.Context, w *tagWaiter) error {
+	if err := l.await(ctx, w); err != nil {
 		return err
 	}
-	if err := a.Confirm(ctx); err != nil {
-		a.UnlockTag(w.owner, w.lock.tag, w.modes == engine.Exclusive)
+	if err := l.config.Confirm(ctx); err != nil {
+		l.UnlockTag(w.owner, w.lock.tag, w.modes == engine.Exclusive)
 		return err
 	}
 
@@ -115,7 +115,7 @@ func (a *Allocator) waitForTag(ctx context.Context, w *tagWaiter) error {
 }
 
 // await waits until w is granted its lock, fails, or is canceled.
-func (l *locks) await(ctx context.Context, w *tagWaiter) error {
+func (l *Table) await(ctx context.Context, w *tagWaiter) error {
 	if w.done == nil {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (l *locks) await(ctx context.Context, w *tagWaiter) error {
 		waited := l.withdraw(w)
 		l.mu.Unlock()
 		if waited {
-			return canceled(ctx)
+			return l.config.Canceled(ctx)
 		}
 	}
 
@@ -139,47 +139,47 @@ func (l *locks) await(ctx context.Context, w *tagWaiter) error {
 }
 
 // UnlockTag releases a session's shared or exclusive lock on a tag.
-func (a *Allocator) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
-	a.locks.mu.Lock()
-	defer a.locks.mu.Unlock()
+func (l *Table) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	k := a.locks.tagged[tag]
+	k := l.tagged[tag]
 	if k == nil {
 		return
 	}
 
 	h := k.holders[owner]
 	h.single &^= engine.ShareOrExclusive(exclusive)
-	a.locks.setHold(k, owner, h)
-	a.locks.grantWaiters(k)
+	l.setHold(k, owner, h)
+	l.grantWaiters(k)
 }
 
 // holds reports whether a session holds a lock that it took with LockTag, in the given mode.
-func (l *locks) holds(owner uint64, tag engine.LockTag, mode engine.LockModes) bool {
+func (l *Table) holds(owner uint64, tag engine.LockTag, mode engine.LockModes) bool {
 	k := l.tagged[tag]
 	return k != nil && k.holders[owner].single&mode != 0
 }
 
 // acquireTag grants a lock or queues the request. There are three possible results besides an error:
-//   - Normally w is set, and the caller passes it to locks.await to wait for the lock.
+//   - Normally w is set, and the caller passes it to Table.await to wait for the lock.
 //   - All results are nil if the lock is unavailable and the request must not wait.
 //   - The channel grace is set if a new leader is not granting advisory locks yet (see StartGracePeriod). The
 //     caller must retry when the channel is closed.
-func (l *locks) acquireTag(
-	a *Allocator, owner uint64, tag engine.LockTag, r TagRequest,
+func (l *Table) acquireTag(
+	owner uint64, tag engine.LockTag, r TagRequest,
 ) (w *tagWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if a.term.Load() == 0 {
-		return nil, nil, ErrNotServing
+	if !l.config.Serving() {
+		return nil, nil, l.config.ErrNotServing
 	}
 	if l.reclaims.grace != nil && !r.Again && !tag.OfTransaction() {
 		return nil, l.reclaims.grace, nil
 	}
 
 	mode := engine.ShareOrExclusive(r.Exclusive)
-	now := a.now()
+	now := l.config.Now()
 	if r.Again && !l.holds(owner, tag, mode) && !l.reclaims.allow(tag, mode, now) {
 		return nil, nil, nil
 	}
@@ -190,7 +190,7 @@ func (l *locks) acquireTag(
 
 // acquire grants the lock to w or queues w. It returns nil if the lock is unavailable and the request must not
 // wait.
-func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWaiter, error) {
+func (l *Table) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWaiter, error) {
 	k := l.tagged[tag]
 	if k == nil {
 		k = &taggedLock{tag: tag, holders: map[uint64]tagHold{}}
@@ -253,7 +253,7 @@ func blockedByQueue(w *tagWaiter, before []*tagWaiter) bool {
 
 // setHold sets the modes in which a session holds a lock. If h is the zero value, the session is removed from the
 // lock's holders.
-func (l *locks) setHold(k *taggedLock, owner uint64, h tagHold) {
+func (l *Table) setHold(k *taggedLock, owner uint64, h tagHold) {
 	for i := range k.holders[owner].modes().Each {
 		k.granted[i]--
 	}
@@ -282,7 +282,7 @@ func (l *locks) setHold(k *taggedLock, owner uint64, h tagHold) {
 }
 
 // grant grants the lock to w and wakes it.
-func (l *locks) grant(w *tagWaiter) {
+func (l *Table) grant(w *tagWaiter) {
 	h := w.lock.holders[w.owner]
 	switch {
 	case w.tx == nil:
@@ -312,7 +312,7 @@ func (w *tagWaiter) dequeue() {
 }
 
 // grantWaiters grants the lock, in queue order, to every waiter that is no longer blocked.
-func (l *locks) grantWaiters(k *taggedLock) {
+func (l *Table) grantWaiters(k *taggedLock) {
 	var barred engine.LockModes // Modes that conflict with earlier requests that are still waiting.
 	for i := 0; i < len(k.queue); {
 		w := k.queue[i]
@@ -330,7 +330,7 @@ func (l *locks) grantWaiters(k *taggedLock) {
 		copy(k.queue[1:], k.queue[:i])
 		k.queue[0] = nil
 		k.queue = k.queue[1:]
-		if l.waits[w.owner] == wait(w) {
+		if l.waits[w.owner] == Wait(w) {
 			delete(l.waits, w.owner)
 		}
 
@@ -340,20 +340,20 @@ func (l *locks) grantWaiters(k *taggedLock) {
 	l.forgetUnused(k)
 }
 
-func (l *locks) forgetUnused(k *taggedLock) {
+func (l *Table) forgetUnused(k *taggedLock) {
 	if len(k.holders) == 0 && len(k.queue) == 0 {
 		delete(l.tagged, k.tag)
 	}
 }
 
 // withdraw cancels a waiting request. It returns false if the request has already finished.
-func (l *locks) withdraw(w *tagWaiter) bool {
+func (l *Table) withdraw(w *tagWaiter) bool {
 	if w.finished {
 		return false
 	}
 
 	w.dequeue()
-	if l.waits[w.owner] == wait(w) {
+	if l.waits[w.owner] == Wait(w) {
 		delete(l.waits, w.owner)
 	}
 
@@ -361,12 +361,12 @@ func (l *locks) withdraw(w *tagWaiter) bool {
 	return true
 }
 
-// resetTagged is called when this node stops being the leader. It discards all locks in l.tagged and fails the requests
-// that are waiting for them. l.mu must be held.
-func (l *locks) resetTagged() {
+// ResetLocked discards all locks in the table and fails the requests that are waiting for them. Call it when this node
+// has stopped being the leader. Config.Mutex must be held.
+func (l *Table) ResetLocked() {
 	for tag, k := range l.tagged {
 		for _, w := range k.queue {
-			w.err = ErrNotServing
+			w.err = l.config.ErrNotServing
 			w.finished = true
 			delete(l.waits, w.owner)
 			close(w.done)
@@ -384,12 +384,12 @@ func (l *locks) resetTagged() {
 	l.reclaims.endGrace()
 }
 
-// ownerID returns the ID of the waiting session.
-func (w *tagWaiter) ownerID() uint64 { return w.owner }
+// OwnerID returns the ID of the waiting session.
+func (w *tagWaiter) OwnerID() uint64 { return w.owner }
 
-// blockers returns the sessions that block the request. Like PostgreSQL, it lists the lock holders first and then
+// Blockers returns the sessions that block the request. Like PostgreSQL, it lists the lock holders first and then
 // the sessions that are ahead in the queue.
-func (w *tagWaiter) blockers() (list []blocker) {
+func (w *tagWaiter) Blockers() (list []Blocker) {
 	k, conflicts := w.lock, w.modes.Conflicts()
 	list = w.holders()
 	if !k.inOrder() {
@@ -404,7 +404,7 @@ func (w *tagWaiter) blockers() (list []blocker) {
 	listed := conflicts
 	for _, b := range slices.Backward(k.queue[:max(0, slices.Index(k.queue, w))]) {
 		if b.modes&conflicts != 0 {
-			list = append(list, blocker{owner: b.owner, covered: b.modes.Conflicts()&^listed == 0})
+			list = append(list, Blocker{Owner: b.owner, covered: b.modes.Conflicts()&^listed == 0})
 			listed |= b.modes.Conflicts()
 		}
 	}
@@ -414,7 +414,7 @@ func (w *tagWaiter) blockers() (list []blocker) {
 }
 
 // holders returns the sessions that hold the lock in a mode that conflicts with w.
-func (w *tagWaiter) holders() (list []blocker) {
+func (w *tagWaiter) holders() (list []Blocker) {
 	if w.lock.compatible(w) {
 		return nil
 	}
@@ -422,16 +422,16 @@ func (w *tagWaiter) holders() (list []blocker) {
 	conflicts := w.modes.Conflicts()
 	for owner, h := range w.lock.holders {
 		if owner != w.owner && h.modes()&conflicts != 0 {
-			list = append(list, blocker{owner: owner})
+			list = append(list, Blocker{Owner: owner})
 		}
 	}
 
-	slices.SortFunc(list, func(a, b blocker) int { return cmp.Compare(a.owner, b.owner) })
+	slices.SortFunc(list, func(a, b Blocker) int { return cmp.Compare(a.Owner, b.Owner) })
 	return list
 }
 
-// describe returns the requested lock mode and the locked object, for the detail of a deadlock error.
-func (w *tagWaiter) describe() string {
+// Describe returns the requested lock mode and the locked object, for the detail of a deadlock error.
+func (w *tagWaiter) Describe() string {
 	mode := w.modes
 	switch k := w.lock.tag; k.Class {
 	case engine.LockAdvisory:

@@ -1,4 +1,4 @@
-package allocator
+package locktable
 
 import (
 	"time"
@@ -34,7 +34,7 @@ const (
 	tryGrace = time.Second
 )
 
-// reclaims tracks which locks may still be reacquired after a leader change. It is guarded by locks.mu.
+// reclaims tracks which locks may still be reacquired after a leader change. It is guarded by Table.mu.
 type reclaims struct {
 	// granted records the locks that this leader has granted to new holders, so that previous holders cannot
 	// reacquire them. It is nil once this leader no longer lets sessions reacquire locks.
@@ -48,9 +48,11 @@ type reclaims struct {
 	awaited map[string]struct{}
 }
 
-// openReclaims starts the period in which sessions may reacquire the locks that they held under the previous
-// leader.
-func (l *locks) openReclaims(now time.Duration) {
+// OpenReclaims starts the period in which sessions may reacquire the locks that they held under the previous
+// leader. Call it just before this node begins to serve.
+func (l *Table) OpenReclaims() {
+	now := l.config.Now()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reclaims.granted = map[engine.LockTag]engine.LockModes{}
@@ -78,25 +80,24 @@ func (r *reclaims) allow(tag engine.LockTag, modes engine.LockModes, now time.Du
 	return r.granted != nil && now < r.until && r.granted[tag]&modes.Conflicts() == 0
 }
 
-// SetPredecessor sets the log index at which the previous leader began to serve. Call it before Start.
+// SetPredecessor sets the log index at which the previous leader began to serve. Call it before this node serves.
 //
 // Locks that were last confirmed before that index cannot be reacquired. They come from an even earlier leader. The
 // previous leader never knew of them, and may have granted them to other sessions.
-func (a *Allocator) SetPredecessor(index uint64) {
-	a.locks.mu.Lock()
-	defer a.locks.mu.Unlock()
-	a.locks.reclaims.predecessor = index
+func (l *Table) SetPredecessor(index uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reclaims.predecessor = index
 }
 
 // StartGracePeriod begins a new leader's grace period, in which advisory locks are granted only to their previous
-// holders. Call it before Start.
+// holders. Call it before this node serves.
 //
 // The period ends when LocksReclaimed has been called for each of the given nodes, or after LockLease at the latest.
 // By that time, a node that cannot reach the leader has terminated all of its sessions that held advisory locks.
-func (a *Allocator) StartGracePeriod(nodes []string) {
+func (l *Table) StartGracePeriod(nodes []string) {
 	over := make(chan struct{})
 
-	l := &a.locks
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -117,13 +118,12 @@ func (a *Allocator) StartGracePeriod(nodes []string) {
 }
 
 // LocksReclaimed records that a node has acquired all of its sessions' advisory locks again after a leader change.
-func (a *Allocator) LocksReclaimed(node string) error {
-	l := &a.locks
+func (l *Table) LocksReclaimed(node string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if a.term.Load() == 0 {
-		return ErrNotServing
+	if !l.config.Serving() {
+		return l.config.ErrNotServing
 	}
 
 	delete(l.reclaims.awaited, node)

@@ -1,4 +1,4 @@
-package allocator
+package locktable
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // every request, including the commit. If the leader's list does not contain the ticket, the locks were lost.
 //
 // Unique and foreign key constraints rely on these locks, because the state machine does not inspect rows.
-// Allocator.Pin therefore verifies the locks before a commit is proposed.
+// Table.Pin therefore verifies the locks before a commit is proposed.
 
 // RowAction is the operation that a RowRequest performs.
 type RowAction byte
@@ -82,7 +82,7 @@ type Log interface {
 	Contents() *engine.Contents
 }
 
-// txLocks holds the locks of one transaction, in order of acquisition. locks.mu guards it.
+// txLocks holds the locks of one transaction, in order of acquisition. Table.mu guards it.
 type txLocks struct {
 	owner  uint64
 	ticket uint64 // Highest serial number of any request from this transaction.
@@ -123,28 +123,27 @@ func (s *txLocks) height(top uint64) int {
 
 // LockRows acquires, renews or releases table and row locks for a session's transaction, or assigns row numbers, as
 // q specifies.
-func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRequest) (r RowAnswer, err error) {
+func (l *Table) LockRows(ctx context.Context, log Log, owner uint64, q RowRequest) (r RowAnswer, err error) {
 	if q.Do == RowsRelease {
-		return r, a.releaseRows(owner, q)
+		return r, l.releaseRows(owner, q)
 	}
-	if err := a.Confirm(ctx); err != nil {
+	if err := l.config.Confirm(ctx); err != nil {
 		return r, err
 	}
 
-	l := &a.locks
-	s, err := a.lockTx(ctx, owner, q)
+	s, err := l.lockTx(ctx, owner, q)
 	if err != nil {
 		return r, err
 	}
 
-	w, err := l.request(a, log, s, q, &r)
+	w, err := l.request(log, s, q, &r)
 	l.renewOrForget(s, q.Lease)
 	l.mu.Unlock()
 
 	if w != nil {
 		err = l.await(ctx, w)
 		if err == nil {
-			r.Got, err = true, a.Confirm(ctx)
+			r.Got, err = true, l.config.Confirm(ctx)
 		}
 	}
 
@@ -172,22 +171,21 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 	if s.height(top) < 0 {
 		// The locks were released in the meantime. This error makes the node retry, and the retry finds out which
 		// locks remain.
-		return RowAnswer{}, ErrNotServing
+		return RowAnswer{}, l.config.ErrNotServing
 	}
 
 	l.renewOrForget(s, q.Lease)
 	return r, nil
 }
 
-// lockTx acquires locks.mu and returns the locks of a session's transaction. Unless the request is only a renewal,
-// it first waits until no command in flight relies on those locks. On error, locks.mu is not held.
-func (a *Allocator) lockTx(ctx context.Context, owner uint64, q RowRequest) (*txLocks, error) {
-	l := &a.locks
+// lockTx acquires Table.mu and returns the locks of a session's transaction. Unless the request is only a renewal,
+// it first waits until no command in flight relies on those locks. On error, Table.mu is not held.
+func (l *Table) lockTx(ctx context.Context, owner uint64, q RowRequest) (*txLocks, error) {
 	for {
 		l.mu.Lock()
-		if a.term.Load() == 0 {
+		if !l.config.Serving() {
 			l.mu.Unlock()
-			return nil, ErrNotServing
+			return nil, l.config.ErrNotServing
 		}
 
 		s := l.txLocksOf(owner)
@@ -201,12 +199,12 @@ func (a *Allocator) lockTx(ctx context.Context, owner uint64, q RowRequest) (*tx
 		select {
 		case <-unpinned:
 		case <-ctx.Done():
-			return nil, canceled(ctx)
+			return nil, l.config.Canceled(ctx)
 		}
 	}
 }
 
-func (l *locks) txLocksOf(owner uint64) *txLocks {
+func (l *Table) txLocksOf(owner uint64) *txLocks {
 	s := l.txs[owner]
 	if s == nil {
 		s = &txLocks{owner: owner}
@@ -216,15 +214,15 @@ func (l *locks) txLocksOf(owner uint64) *txLocks {
 }
 
 // request performs the part of a RowRequest that does not block. If it granted a lock or queued a request for one,
-// it returns a tagWaiter, which the caller must pass to locks.await.
-func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowAnswer) (*tagWaiter, error) {
+// it returns a tagWaiter, which the caller must pass to Table.await.
+func (l *Table) request(log Log, s *txLocks, q RowRequest, r *RowAnswer) (*tagWaiter, error) {
 	height := s.height(q.Top)
 	switch {
 	case q.Do == RowsRenew, q.Do == RowsReclaim && height >= 0, q.Do != RowsReclaim && height < 0:
 		r.Lost = height < 0
 		return nil, nil
 	case q.Ticket <= s.ticket:
-		return nil, ErrNotServing
+		return nil, l.config.ErrNotServing
 	}
 
 	s.ticket = q.Ticket
@@ -232,7 +230,7 @@ func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowA
 
 	switch q.Do {
 	case RowsReclaim:
-		r.Lost = !l.reclaim(log, s, q, a.now())
+		r.Lost = !l.reclaim(log, s, q, l.config.Now())
 		return nil, nil
 	case RowsNumber:
 		k := l.tagged[q.Locks[0].Tag]
@@ -245,7 +243,7 @@ func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowA
 		return nil, nil
 	}
 
-	w := &tagWaiter{owner: s.owner, modes: q.Locks[0].Modes, at: a.now(), tx: s, ticket: q.Ticket}
+	w := &tagWaiter{owner: s.owner, modes: q.Locks[0].Modes, at: l.config.Now(), tx: s, ticket: q.Ticket}
 	w, err := l.acquire(w, q.Locks[0].Tag, TagRequest{Try: q.Do == RowsTry})
 	s.waiter = w
 	return w, err
@@ -260,7 +258,7 @@ func rowsOf(log Log, table engine.LockTag) *engine.Rows {
 //   - Since the log index q.ValidThrough, no other transaction has committed while holding a lock on the table.
 //   - The transaction's row numbers cannot collide with new ones. Either it has none in this table, or the new
 //     leader has not assigned any yet.
-func (l *locks) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bool {
+func (l *Table) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bool {
 	if q.ValidThrough < l.reclaims.predecessor {
 		return false
 	}
@@ -283,19 +281,18 @@ func (l *locks) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bo
 
 // acquireNow acquires a lock ahead of all waiters. It returns false if another session holds the lock in a
 // conflicting mode.
-func (l *locks) acquireNow(s *txLocks, x RowLock) bool {
+func (l *Table) acquireNow(s *txLocks, x RowLock) bool {
 	w, _ := l.acquire(&tagWaiter{owner: s.owner, modes: x.Modes, tx: s, ticket: x.Ticket},
 		x.Tag, TagRequest{Again: true})
 	return w != nil
 }
 
-func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
-	l := &a.locks
+func (l *Table) releaseRows(owner uint64, q RowRequest) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if a.term.Load() == 0 {
-		return ErrNotServing
+	if !l.config.Serving() {
+		return l.config.ErrNotServing
 	}
 
 	if s := l.txs[owner]; s != nil && q.Ticket > s.ticket {
@@ -310,13 +307,13 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 // truncate cancels the transaction's pending lock request and releases its newest locks. The "height" parameter
 // says how many of the oldest locks to retain. If a command in flight relies on the locks, the release is deferred
 // until that command finishes.
-func (l *locks) truncate(s *txLocks, height int) {
+func (l *Table) truncate(s *txLocks, height int) {
 	if s.pins > 0 {
 		s.keep = min(s.keep, height)
 		return
 	}
 	if w := s.waiter; w != nil && l.withdraw(w) {
-		w.err = ErrNotServing
+		w.err = l.config.ErrNotServing
 		close(w.done)
 	}
 
@@ -337,7 +334,7 @@ func (l *locks) truncate(s *txLocks, height int) {
 // renewOrForget removes a transaction from the lock table if it no longer holds or awaits any lock. Otherwise it
 // renews the transaction's lease: the locks are released after the given duration unless they are renewed again. A
 // duration of 0 leaves the current lease unchanged.
-func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
+func (l *Table) renewOrForget(s *txLocks, lease time.Duration) {
 	if l.txs[s.owner] != s {
 		return // The transaction has been removed already.
 	}
@@ -379,6 +376,6 @@ func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
 // commit's log index. Before another session uses the lock, its node must apply the log up to that index.
 //
 // The slots form a fixed-size hash table. A collision can make an index too high, which only causes a longer wait.
-func (l *locks) changedAt(tag engine.LockTag) *uint64 {
+func (l *Table) changedAt(tag engine.LockTag) *uint64 {
 	return &l.changed[(tag.Number+31*uint64(tag.Schema))%uint64(len(l.changed))]
 }

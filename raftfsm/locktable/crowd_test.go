@@ -1,4 +1,4 @@
-package allocator
+package locktable
 
 import (
 	"math/rand"
@@ -15,28 +15,28 @@ import (
 func crowd(t *testing.T, n int, exclusive, uncovered bool) uint64 {
 	t.Helper()
 
-	a := startedForLocks()
-	defer a.Stop()
+	l := startedLeader()
+	defer l.stop()
 
 	var done []chan error
 	for owner := range uint64(n + 1) {
 		if uncovered { // Each session also holds a lock that another one is waiting for.
-			ended(t, lockAsync(t.Context(), a, owner, 1000+owner, true), "own lock")
+			ended(t, lockAsync(t.Context(), l, owner, 1000+owner, true), "own lock")
 			if owner > 0 {
-				lockAsync(t.Context(), a, uint64(n)+owner, 1000+owner, true)
+				lockAsync(t.Context(), l, uint64(n)+owner, 1000+owner, true)
 			}
 		}
-		done = append(done, lockAsync(t.Context(), a, owner, 7, exclusive || owner == 0))
+		done = append(done, lockAsync(t.Context(), l, owner, 7, exclusive || owner == 0))
 	}
 
 	for owner := range uint64(n + 1) {
 		if err := ended(t, done[owner], "the next"); err != nil {
 			t.Fatal(err)
 		}
-		a.unlockTags(owner)
+		l.unlockTags(owner)
 	}
 
-	return a.locks.visited
+	return l.visited
 }
 
 // TestManyWaitersOnOneLock checks the cost of deadlock detection when many sessions wait for one lock, as when all
@@ -62,16 +62,16 @@ func TestManyWaitersOnOneLock(t *testing.T) {
 // sessions in the cycle.
 func TestDeadlockInLongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := startedForLocks()
-		defer a.Stop()
+		l := startedLeader()
+		defer l.stop()
 
-		ended(t, lockAsync(t.Context(), a, 50, 7, true), "the holder")
+		ended(t, lockAsync(t.Context(), l, 50, 7, true), "the holder")
 		for owner := range uint64(40) {
-			ended(t, lockAsync(t.Context(), a, owner+1, 100+owner, true), "own lock")
-			waits(t, lockAsync(t.Context(), a, owner+1, 7, owner%3 == 0), "the crowd")
+			ended(t, lockAsync(t.Context(), l, owner+1, 100+owner, true), "own lock")
+			waits(t, lockAsync(t.Context(), l, owner+1, 7, owner%3 == 0), "the crowd")
 		}
 
-		err := ended(t, lockAsync(t.Context(), a, 50, 130, true), "the holder for one of the crowd")
+		err := ended(t, lockAsync(t.Context(), l, 50, 130, true), "the holder for one of the crowd")
 		want := "Process 50 waits for ExclusiveLock on advisory lock [5,0,130,1]; blocked by process 31.\n" +
 			"Process 31 waits for ExclusiveLock on advisory lock [5,0,7,1]; blocked by process 50."
 		wantCode(t, err, "40P01", "deadlock detected")
@@ -98,10 +98,9 @@ func TestDeadlockDetectionMatchesNaiveSearch(t *testing.T) {
 
 // randomWaits makes eight sessions randomly request and release five locks. It returns the number of deadlocks.
 func randomWaits(t *testing.T, seed int64) (circles int) {
-	a := startedForLocks()
-	defer a.Stop()
+	l := startedLeader()
+	defer l.stop()
 
-	l := &a.locks
 	random := rand.New(rand.NewSource(seed))
 	for range 60 {
 		owner := uint64(1 + random.Intn(8))
@@ -111,12 +110,12 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 			continue
 		}
 		if random.Intn(4) == 0 {
-			a.UnlockTag(owner, k, exclusive)
+			l.UnlockTag(owner, k, exclusive)
 			continue
 		}
 
-		want := closesCycle(l, owner, k, exclusive)
-		_, _, err := l.acquireTag(a, owner, k, TagRequest{Exclusive: exclusive})
+		want := closesCycle(l.Table, owner, k, exclusive)
+		_, _, err := l.acquireTag(owner, k, TagRequest{Exclusive: exclusive})
 		if (err != nil) != want {
 			t.Fatalf("seed %d: owner %d requested %v, exclusive %v: got %v, want deadlock: %v",
 				seed, owner, k, exclusive, err, want)
@@ -131,7 +130,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 
 // closesCycle reports whether a request would make owner wait for itself, using a naive search of the wait-for
 // graph.
-func closesCycle(l *locks, owner uint64, tag engine.LockTag, exclusive bool) bool {
+func closesCycle(l *Table, owner uint64, tag engine.LockTag, exclusive bool) bool {
 	k := l.tagged[tag]
 	if k == nil {
 		return false
