@@ -36,10 +36,11 @@ type PrivatePosition struct {
 	// Epoch is a private number. It changes whenever the position or its definition changes other than by an
 	// allocation, which invalidates the values that were cached before.
 	Epoch uint64
-	// These three fields are copied to the PutSequence at commit.
-	move Move
-	from sequence.State
-	seen uint64
+	// These four fields are copied to the PutSequence at commit.
+	move      Move
+	from      sequence.State
+	seen      uint64
+	allocated sequence.Block
 	// taken holds the values that the transaction has allocated. It is filled only if the allocation audit is
 	// enabled for the sequence (see AllocationRecord).
 	taken []sequence.Block
@@ -67,9 +68,10 @@ func (p *PrivatePosition) Took(b sequence.Block) {
 // Taken returns the ranges of values that the transaction allocated, as recorded by the method Took.
 func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
 
-// Advance records that the transaction has allocated values. The argument is the position after the allocation.
-func (p *PrivatePosition) Advance(to sequence.State) {
+// Advance records that the transaction has allocated values, and the position after them.
+func (p *PrivatePosition) Advance(values sequence.Block, to sequence.State) {
 	p.State = to
+	p.allocated = sequence.Cover(p.allocated, values)
 	if p.move == MoveNone {
 		p.move = MoveOn
 	}
@@ -77,7 +79,7 @@ func (p *PrivatePosition) Advance(to sequence.State) {
 
 // Skip is like Advance for values that the transaction has discarded.
 func (p *PrivatePosition) Skip(to sequence.State) {
-	p.Advance(to)
+	p.Advance(sequence.Block{}, to)
 	p.NewEpoch()
 }
 

@@ -202,6 +202,7 @@ func (w *PutSequence) setPosition(p *PrivatePosition) {
 	if w.Expect != 0 {
 		w.Move = p.move
 		w.From = p.from
+		w.Allocated = p.allocated
 		w.ResetLogCount = p.move == MoveNone && state.LogCount == 0
 		if p.move == MoveTo || p.shared {
 			w.Seen = p.seen
@@ -265,6 +266,7 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 		p.move = earlier.move
 		p.from = earlier.from
 		p.seen = earlier.seen
+		p.allocated = earlier.allocated
 		p.Before = earlier.Before
 		p.taken = slices.Clone(earlier.taken)
 	}

@@ -295,12 +295,12 @@ func TestMoves(t *testing.T) {
 	restart := Option{Kind: OptionRestart, Value: "3"}
 	called := func(v int64) sequence.State { return sequence.State{LastValue: v, IsCalled: true} }
 	definition := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment) }
-	draws := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Advance(called(11)) }
+	draws := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Advance(sequence.Block{}, called(11)) }
 	sets := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Set(called(4)) }
 	restarts := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, restart) }
 
 	restartsAndDraws := func(s *script, tx *Tx, oid OID) {
-		alter(s, tx, oid, restart).Advance(called(3))
+		alter(s, tx, oid, restart).Advance(sequence.Block{}, called(3))
 		alter(s, tx, oid, increment)
 	}
 

@@ -92,35 +92,14 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	}
 }
 
-// setTo returns the positions from which a committing transaction began to allocate, as after ALTER SEQUENCE
-// RESTART. The statistics use them to count the values that the transaction skipped.
-//
-// A sequence's final position would give the wrong count, because the transaction may have called nextval after the
-// RESTART. The caller uses the final position only for sequences that are not in the map.
-func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
-	commit, ok := c.(*engine.Commit)
-	if !ok {
-		return nil
+// setTo returns the position that a command has asked for, given its effect and its write to the sequence, which may be
+// nil. The sequence's final position would give the wrong statistics, because the transaction may have called nextval
+// after a RESTART.
+func setTo(put *engine.PutSequence, e *engine.Effect) sequence.State {
+	if put != nil && put.From != (sequence.State{}) && !put.OnlySkips() {
+		return put.From
 	}
-
-	var all map[engine.SequenceID]sequence.State
-	for _, w := range commit.Writes {
-		put, ok := w.(*engine.PutSequence)
-		if ok && hasStartingPosition(put) {
-			if all == nil {
-				all = map[engine.SequenceID]sequence.State{}
-			}
-			all[engine.SequenceID{Database: commit.Database, Sequence: put.Sequence.OID}] = put.From
-		}
-	}
-
-	return all
-}
-
-// hasStartingPosition reports whether a write to an existing sequence records the position from which its transaction
-// began to allocate.
-func hasStartingPosition(put *engine.PutSequence) bool {
-	return put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips()
+	return e.State
 }
 
 // SetLastOwner records in the usage statistics which session received the last value. Call it after NextAhead,

@@ -16,7 +16,7 @@ func TestEntryVersions(t *testing.T) {
 
 	for name, e := range entries {
 		want := byte(13)
-		if name == "setval-compare" || name == "empty comparison" {
+		if slices.Contains([]string{"setval-compare", "setval-locked", "allocated", "empty comparison"}, name) {
 			want = 14
 		}
 

@@ -14,12 +14,9 @@ import (
 // kindSwap executes an engine.Swap; it waits for locks. It requires engine.ComparisonFormat.
 const kindSwap byte = 33
 
-// leaderCompares reports whether every member supports swaps, comparisons and turns.
-func (b *Backend) leaderCompares() bool { return b.node.Format() >= engine.ComparisonFormat }
-
 // Swap executes a request on the leader. Like a failed nextval, a failed Swap may have skipped values.
 func (s *Sequence) Swap(ctx context.Context, owner uint64, q engine.Swap) (r engine.SwapResult, err error) {
-	if !s.b.leaderCompares() {
+	if !s.b.hasComparisonFormat() {
 		return s.swapByRange(ctx, owner, q)
 	}
 
@@ -77,7 +74,7 @@ func (s *Sequence) CompareAndSet(
 	ctx context.Context, owner uint64, state sequence.State, c engine.Comparison,
 ) (epoch uint64, err error) {
 	set := &engine.SetVal{ID: s.id, State: state}
-	if s.b.leaderCompares() {
+	if s.b.hasComparisonFormat() {
 		set.Compare = &c
 	}
 	return s.commitSetVal(ctx, owner, set)

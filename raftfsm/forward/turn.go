@@ -42,7 +42,7 @@ func (b *Backend) noteRoundTrip(d time.Duration) {
 // Turn executes an action on the leader. It never uses the node cache, and an allocation discards it.
 func (s *Sequence) Turn(ctx context.Context, owner uint64, do engine.TurnAction) (r engine.TurnResult, err error) {
 	switch {
-	case s.b.leaderCompares():
+	case s.b.hasComparisonFormat():
 		r, err = s.askForTurn(ctx, owner, do)
 	case do == engine.TurnRead:
 		r.At, err = s.Position(ctx)

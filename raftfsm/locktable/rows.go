@@ -24,13 +24,18 @@ type RowAction byte
 
 // The values of RowAction are sent between nodes and must not change.
 const (
-	RowsLock    RowAction = 1 // Acquire Locks[0], waiting if necessary.
-	RowsTry     RowAction = 2 // Acquire Locks[0] if it is available.
-	RowsNumber  RowAction = 3 // Assign Count new row numbers in the table Locks[0].
-	RowsRelease RowAction = 4 // Release the locks that are newer than the lock that RowRequest.Top identifies.
+	RowsLock   RowAction = 1 // Acquire Locks[0], waiting if necessary.
+	RowsTry    RowAction = 2 // Acquire Locks[0] if it is available.
+	RowsNumber RowAction = 3 // Assign Count new row numbers in the table Locks[0].
+	// Release the locks that are newer than the lock that RowRequest.Top identifies, except those in Locks. A list
+	// requires engine.ComparisonFormat.
+	RowsRelease RowAction = 4
 	RowsRenew   RowAction = 5 // Renew the lease on the transaction's locks.
 	// Reacquire all locks in RowRequest.Locks because the leader does not know them, for example after a failover.
 	RowsReclaim RowAction = 6
+	// Acquire the table locks in Locks, in order, up to the first that is unavailable. Each has its own ticket. This
+	// action requires engine.ComparisonFormat.
+	RowsTryAll RowAction = 7
 )
 
 // RowRequest asks the leader to acquire, renew or release a transaction's locks, or to assign row numbers.
@@ -65,9 +70,10 @@ type RowLock struct {
 // RowAnswer is the leader's reply to a RowRequest. It reports whether the transaction still holds its earlier
 // locks, and whether it got the requested lock or row numbers.
 type RowAnswer struct {
-	Lost  bool // The transaction has lost its earlier locks, so the request was not executed.
-	Got   bool // The requested lock was granted.
-	First uint32
+	Lost  bool   // The transaction has lost its earlier locks, so the request was not executed.
+	Got   bool   // The requested lock was granted.
+	First uint32 // For RowsNumber, the first row number.
+	Count uint32 // For RowsTryAll, the number of locks that were granted.
 	// ValidThrough is a log index up to which the transaction is known to have held its locks. No other transaction
 	// can have committed a conflicting change between the granting of the locks and this index.
 	ValidThrough uint64
@@ -145,6 +151,8 @@ func (l *Table) LockRows(ctx context.Context, log Log, owner uint64, q RowReques
 		if err == nil {
 			r.Got, err = true, l.config.Confirm(ctx)
 		}
+	} else if r.Count > 0 {
+		err = l.config.Confirm(ctx)
 	}
 
 	if err != nil || r.Lost {
@@ -165,6 +173,12 @@ func (l *Table) LockRows(ctx context.Context, log Log, owner uint64, q RowReques
 		}
 		if q.Locks[0].Modes != engine.AwaitingWriter {
 			top = q.Ticket
+		}
+	} else if r.Count > 0 {
+		r.MustApply = r.ValidThrough
+		for _, x := range q.Locks[:r.Count] {
+			r.MustApply = max(r.MustApply, *l.changedAt(x.Tag))
+			top = x.Ticket
 		}
 	}
 
@@ -241,6 +255,16 @@ func (l *Table) request(log Log, s *txLocks, q RowRequest, r *RowAnswer) (*tagWa
 			k.numbered = true
 		}
 		return nil, nil
+	case RowsTryAll:
+		now := l.config.Now()
+		for _, x := range q.Locks {
+			w := &tagWaiter{owner: s.owner, modes: x.Modes, at: now, tx: s, ticket: x.Ticket}
+			if w, _ = l.acquire(w, x.Tag, TagRequest{Try: true}); w == nil { // Only a wait can fail.
+				break
+			}
+			r.Count++
+		}
+		return nil, nil
 	}
 
 	w := &tagWaiter{owner: s.owner, modes: q.Locks[0].Modes, at: l.config.Now(), tx: s, ticket: q.Ticket}
@@ -297,11 +321,29 @@ func (l *Table) releaseRows(owner uint64, q RowRequest) error {
 
 	if s := l.txs[owner]; s != nil && q.Ticket > s.ticket {
 		s.ticket = q.Ticket
-		l.truncate(s, max(s.height(q.Top), 0))
+		height := s.height(q.Top)
+		if height >= 0 {
+			height = s.moveDown(q.Locks, height)
+		}
+		l.truncate(s, max(height, 0))
 		l.renewOrForget(s, q.Lease)
 	}
 
 	return nil
+}
+
+// moveDown moves some of the locks above a height directly onto it, and returns the height of the last. The argument
+// must be in the order of the transaction's list.
+func (s *txLocks) moveDown(locks []RowLock, height int) int {
+	for i := height; i < len(s.locks) && len(locks) > 0; i++ {
+		if s.locks[i].ticket == locks[0].Ticket {
+			s.locks[height], s.locks[i] = s.locks[i], s.locks[height]
+			height++
+			locks = locks[1:]
+		}
+	}
+
+	return height
 }
 
 // truncate cancels the transaction's pending lock request and releases its newest locks. The "height" parameter

@@ -179,3 +179,37 @@ func TestCycleThroughAQueue(t *testing.T) {
 		}
 	})
 }
+
+// TestSeveralLocksAtOnce checks that RowsTryAll stops at the first unavailable lock, and that a release can spare one.
+func TestSeveralLocksAtOnce(t *testing.T) {
+	transactions(t, func(x, y, z *transaction) {
+		var locks []RowLock
+		for i := range uint64(4) {
+			tag := engine.SequenceTag(someTable.Database, engine.OID(16401+i))
+			locks = append(locks, RowLock{Tag: tag, Modes: engine.RowExclusive, Ticket: i + 1})
+		}
+
+		y.gets(locks[2].Tag, engine.ShareRowExclusive, true)
+		ask := func(q RowRequest) RowAnswer {
+			q.Lease = someLease
+			r, err := x.l.LockRows(t.Context(), emptyLog{}, x.owner, q)
+			if err != nil || r.Lost {
+				x.t.Fatalf("%+v, %v", r, err)
+			}
+			return r
+		}
+
+		if r := ask(RowRequest{Do: RowsTryAll, Ticket: 4, Locks: locks}); r.Count != 2 || r.MustApply != 5 {
+			x.t.Fatalf("got %+v, want two locks, and the leader's index 5", r)
+		}
+		z.gets(locks[0].Tag, engine.ShareRowExclusive, false)
+		z.gets(locks[3].Tag, engine.ShareRowExclusive, true)
+
+		for _, ticket := range []uint64{5, 6} { // The second request is a retry.
+			ask(RowRequest{Do: RowsRelease, Ticket: ticket, Locks: locks[1:2]})
+		}
+		z.gets(locks[0].Tag, engine.ShareRowExclusive, true)
+		z.gets(locks[1].Tag, engine.ShareRowExclusive, false)
+		ask(RowRequest{Do: RowsRenew, Top: locks[1].Ticket})
+	})
+}

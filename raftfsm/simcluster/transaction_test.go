@@ -74,7 +74,7 @@ func (s *session) allocatePrivately(tx *engine.Tx, q *seq, n int) (drawn []*oper
 			if err != nil {
 				break
 			}
-			p.Advance(f.State)
+			p.Advance(f.Block, f.State)
 			left.Block = f.Block
 		}
 

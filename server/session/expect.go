@@ -3,7 +3,6 @@ package session
 import (
 	"seqd/engine"
 	"seqd/server/session/template"
-	"seqd/server/session/values"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/query"
 )
@@ -16,13 +15,7 @@ import (
 const maxLookAhead = 1024
 
 // expect announces a nextval call.
-func (s *state) expect(oid engine.OID, identity bool) {
-	kind := values.Plain
-	if identity {
-		kind = values.Identity
-	}
-	s.caller().Expect(oid, kind)
-}
+func (s *state) expect(oid engine.OID, identity bool) { s.caller().Expect(oid, callKind(identity)) }
 
 // Expect implements query.Expecter.
 func (e evaluator) Expect(seq engine.OID, identity bool) { e.s.expect(seq, identity) }

@@ -33,7 +33,9 @@ func (s *state) lockKeys(seq engine.OID, mode engine.LockModes, try bool) (bool,
 //
 // No fixed order of the two locks is right. The holder of the keys may be about to call nextval, and the holder of the
 // sequence may be about to skip its keys. The method therefore holds neither lock while it waits for the other.
-func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
+//
+// If the statement alters the sequence, locking it includes the wait for its users.
+func (e evaluator) LockKeysAndSequence(seq engine.OID, alters bool) error {
 	s := e.s
 	host := valuesHost{&s.state}
 	if db := s.db(); db == nil || !db.HasKeysExtension() || host.Private(seq) != nil {
@@ -47,7 +49,13 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 	}
 
 	for {
-		release := host.PrepareUnlock(seq) // This only prepares the release. The next call takes the lock.
+		release := host.PrepareUnlock(seq) // This only prepares the release.
+		held := s.locks.RowCount()
+		if alters {
+			if err := s.awaitUsers(seq, engine.ShareRowExclusive); err != nil {
+				return err
+			}
+		}
 
 		_, err := host.Lock(seq, engine.ShareRowExclusive)
 		if sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
@@ -62,6 +70,7 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 		}
 
 		release()
+		s.locks.UnlockTo(held)
 		if err := s.awaitKeys(seq); err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func (c *sequenceCalls) outlook(oid engine.OID) values.Outlook {
 	for {
 		next := values.Outlook{Scope: frame.scope(), Effect: s.effectOfPlan(plan, seq)}
 		if frame != nil {
-			next.Effect = max(next.Effect, setvals.EffectOn(seq, s.setvalsOf(frame)))
+			next.Effect = max(next.Effect, setvals.EffectOn(seq, s.setvalsOf(frame).Calls))
 			next.Outer = frame.outer.scope()
 		}
 
@@ -70,7 +70,7 @@ func (s *Session) effectOfPlan(plan *query.Plan, seq *engine.Sequence) setvals.E
 	calls, functions := plan.Setvals()
 	effect := setvals.EffectOn(seq, calls)
 	for _, f := range functions {
-		own := setvals.EffectOn(seq, s.setvalFinder().InFunction(s.Meter(), f.OID))
+		own := setvals.EffectOn(seq, s.setvalFinder().InFunction(s.Meter(), f.OID).Calls)
 		if f.Conditional {
 			own = min(own, setvals.Possible)
 		}
@@ -80,8 +80,8 @@ func (s *Session) effectOfPlan(plan *query.Plan, seq *engine.Sequence) setvals.E
 	return effect
 }
 
-// setvalsOf returns the calls of setval that a running function or DO block can make.
-func (s *Session) setvalsOf(f *callFrame) []setvals.Call {
+// setvalsOf returns what a running function or DO block can do to sequences.
+func (s *Session) setvalsOf(f *callFrame) setvals.Code {
 	if f.function != engine.InvalidOID {
 		return s.setvalFinder().InFunction(s.Meter(), f.function)
 	}

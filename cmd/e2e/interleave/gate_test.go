@@ -131,6 +131,11 @@ func (b gatedBackend) LockRows(
 	return b.Backend.LockRows(ctx, owner, tag, modes, try)
 }
 
+func (b gatedBackend) TryLocks(ctx context.Context, owner uint64, locks []engine.Lock) (int, error) {
+	b.pass("LockRows")
+	return b.Backend.TryLocks(ctx, owner, locks)
+}
+
 // Commit disables the gate, so that clients see their commits acknowledged in commit order.
 func (b gatedBackend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
 	b.pass("Commit")

@@ -49,9 +49,12 @@ func (s *Set) heldLocks() []query.Lock {
 	}
 
 	if rows := s.rows; rows != nil {
-		for table := range rows.tables {
-			for _, mode := range rows.granted[engine.TableTag(s.database, table)].Each {
-				list = append(list, s.relationLock(table, mode.String()))
+		for tag, modes := range rows.granted {
+			if tag.Class != engine.LockTable {
+				continue
+			}
+			for _, mode := range modes.Each {
+				list = append(list, s.relationLock(engine.OID(tag.Number), mode.String()))
 			}
 		}
 	}

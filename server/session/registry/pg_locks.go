@@ -61,7 +61,11 @@ func (r *Registry) locksWith(known []engine.LockState, complete bool) []query.Lo
 			cmp.Compare(a.Class, b.Class), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Mode, b.Mode))
 	})
 
-	return list.locks
+	// DDL has two locks on a sequence, which PostgreSQL shows as one.
+	return slices.CompactFunc(list.locks, func(a, b query.Lock) bool {
+		return a.Type == "relation" && a.Granted && b.Granted &&
+			a.PID == b.PID && a.Owner == b.Owner && a.Relation == b.Relation && a.Mode == b.Mode
+	})
 }
 
 // lockList builds the rows of pg_locks.

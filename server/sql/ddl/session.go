@@ -131,16 +131,16 @@ type Privileges interface {
 }
 
 // Locks protects relations from concurrent use. Taking a lock may wait for sessions on any node. A lock
-// is held until the transaction ends, except that ROLLBACK TO SAVEPOINT releases the locks on names and
-// tables that were taken after the savepoint.
+// is held until the transaction ends, except that ROLLBACK TO SAVEPOINT releases the locks that were taken after the
+// savepoint. It may keep those on sequences.
 type Locks interface {
 	// LockName locks the name of a relation that the transaction is about to create. If another
 	// transaction held the lock and created the relation, the error is 23505 (unique_violation), as in
 	// PostgreSQL.
 	LockName(schema engine.OID, name string) error
-	// LockSequence locks a sequence. It returns the sequence's exact position and its current
-	// definition, which may have changed during the wait. The lock is always exclusive; mode is only
-	// what pg_locks shows.
+	// LockSequence locks a sequence, after the transactions that have used it and locked a table have ended. It
+	// returns the sequence's exact position and its current definition, which may have changed during the wait. The
+	// lock is always exclusive; mode is only what pg_locks shows.
 	LockSequence(
 		name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes,
 	) (*engine.Sequence, engine.Position, error)

@@ -109,7 +109,7 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
 	held := r.missing.Position != ""
 	if r.skip > 0 || (held && r.seq.Order == engine.OrderNode) {
-		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
+		if err := s.LockKeysAndSequence(r.seq.OID, false /* alters */); err != nil {
 			return Value{}, err
 		}
 		if _, err := s.Sequences().Skip("seqd.resume", r.seq.OID, r.checkedSkip, true); err != nil {

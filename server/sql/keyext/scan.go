@@ -29,7 +29,7 @@ type Session interface {
 	LockKeys(seq engine.OID, mode engine.LockModes) error
 	// LockKeysAndSequence must be called before a statement locks a sequence, if it will also take IntentLock. It
 	// waits for the other changes of the key offset without blocking nextval, unless the transaction does so already.
-	LockKeysAndSequence(seq engine.OID) error
+	LockKeysAndSequence(seq engine.OID, alters bool) error
 	// ResumeKeys ends the suspension of a sequence's keys when the transaction commits. It waits for concurrent loads
 	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed
 	// them. In either case, the largest skip of these calls and of the transaction applies.

@@ -47,8 +47,8 @@ func (r *execution) versionsOf(rel *heapRelation) *versions {
 	return v
 }
 
-// freeze locks the tables whose rows the plan changes or locks. It then returns the session with a snapshot of all
-// tables that the plan reads.
+// freeze locks the tables whose rows the plan changes or locks, and lets the session lock those that it reads. It then
+// returns the session with a snapshot of all of them.
 func (p *Plan) freeze(s Session) (Session, error) {
 	if len(p.changes) > 0 {
 		if err := mayChange(&execution{Session: s}, p.changes); err != nil {
@@ -58,6 +58,12 @@ func (p *Plan) freeze(s Session) (Session, error) {
 
 	if len(p.tables) == 0 {
 		return s, nil
+	}
+
+	if len(p.expected) > 0 {
+		if err := s.ExpectInsert(p.modifications[0].guard.rel.t.OID, p.expected); err != nil {
+			return nil, err
+		}
 	}
 
 	for _, m := range p.modifications {
@@ -73,6 +79,10 @@ func (p *Plan) freeze(s Session) (Session, error) {
 		if _, err := s.LockTable(l.table, engine.RowShare); err != nil {
 			return nil, err
 		}
+	}
+
+	if err := s.LockReads(p.tables); err != nil {
+		return nil, err
 	}
 
 	finished, err := s.Transactions()

@@ -26,7 +26,7 @@ func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, bool, error) {
 
 func (*fakeSession) LoadsPgDump() bool                                             { return false }
 func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error                   { return nil }
-func (*fakeSession) LockKeysAndSequence(engine.OID) error                          { return nil }
+func (*fakeSession) LockKeysAndSequence(engine.OID, bool) error                    { return nil }
 func (*fakeSession) ClearKeyOffset(*engine.Sequence) error                         { return nil }
 func (*fakeSession) KeyLoaded(keyext.Table, *engine.Sequence, string, int64) error { return nil }
 func (*fakeSession) RestoringDump() bool                                           { return false }

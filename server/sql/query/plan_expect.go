@@ -82,10 +82,13 @@ func constantOf(e expr) *constExpr {
 
 // eachCertainNextval visits the nextval calls that are made whenever e is evaluated without an error. It skips
 // conditional expressions such as CASE.
-func eachCertainNextval(e expr, visit func(*callExpr)) {
+func eachCertainNextval(e expr, visit func(*callExpr)) { eachCertainCall(e, "nextval_oid", visit) }
+
+// eachCertainCall is like eachCertainNextval, for the built-in function with the given source.
+func eachCertainCall(e expr, source string, visit func(*callExpr)) {
 	switch n := e.(type) {
 	case *callExpr:
-		if n.Fn.Source == "nextval_oid" {
+		if n.Fn.Source == source {
 			visit(n)
 			return
 		}
@@ -94,7 +97,57 @@ func eachCertainNextval(e expr, visit func(*callExpr)) {
 		return
 	}
 
-	visitChildren(e, func(c *expr) { eachCertainNextval(*c, visit) })
+	visitChildren(e, func(c *expr) { eachCertainCall(*c, source, visit) })
+}
+
+// ExpectedSequence is a sequence that a statement will use.
+type ExpectedSequence struct {
+	OID      engine.OID
+	Identity bool // The call is one of IdentityValue.
+}
+
+// maxExpectedByInsert limits the result of expectedByInsert.
+const maxExpectedByInsert = 16
+
+// expectedByInsert returns the sequences for Session.ExpectInsert. It returns none if the statement can wait for a row
+// before it uses them, because locking them early could then cause a deadlock.
+func (a *analyzer) expectedByInsert() (list []ExpectedSequence) {
+	if len(a.modifications) != 1 || len(a.locks) > 0 {
+		return nil
+	}
+	m := a.modifications[0]
+	if m.verb != verbInsert || m.catalog != nil {
+		return nil
+	}
+
+	add := func(call *callExpr) {
+		arg := constantOf(call.args[0])
+		if arg == nil || arg.v.IsNull() || len(list) == maxExpectedByInsert {
+			return
+		}
+
+		oid := engine.OID(arg.v.OID())
+		if !slices.ContainsFunc(list, func(x ExpectedSequence) bool { return x.OID == oid }) {
+			list = append(list, ExpectedSequence{oid, call.impl == function.IdentityValue})
+		}
+	}
+	collect := func(e *expr) {
+		eachCertainNextval(*e, add)
+		eachCertainCall(*e, "currval_oid", add)
+	}
+
+	var visit func(*query)
+	visit = func(q *query) {
+		visitAll(q.targets, collect)
+		if values, ok := q.from.(*valuesSource); ok {
+			values.walk(collect, nil)
+		} else if q.from != nil {
+			q.from.walk(func(*expr) {}, visit)
+		}
+	}
+
+	visit(m.q)
+	return list
 }
 
 // before makes a call run f first.
@@ -115,12 +168,7 @@ func announceTogether(calls []*callExpr) {
 		return
 	}
 
-	type expected struct {
-		seq      engine.OID
-		identity bool
-	}
-
-	var list []expected
+	var list []ExpectedSequence
 	var first []*callExpr
 	seen := map[engine.OID]bool{}
 	for _, call := range calls {
@@ -132,9 +180,9 @@ func announceTogether(calls []*callExpr) {
 		seq := engine.OID(arg.OID())
 		if !seen[seq] {
 			seen[seq] = true
-			list = append(list, expected{seq, call.impl == function.IdentityValue})
+			list = append(list, ExpectedSequence{seq, call.impl == function.IdentityValue})
 		}
-		if seq == list[0].seq {
+		if seq == list[0].OID {
 			first = append(first, call)
 		}
 	}
@@ -149,7 +197,7 @@ func announceTogether(calls []*callExpr) {
 	announce := func(r *execution) {
 		if to := r.expecter(); to != nil {
 			for _, x := range list {
-				to.Expect(x.seq, x.identity)
+				to.Expect(x.OID, x.Identity)
 			}
 		}
 	}

@@ -11,7 +11,14 @@ import (
 // Finder finds the calls in the user-defined code of one version of a database. It belongs to one session.
 type Finder struct {
 	DB    *engine.Database
-	known map[engine.OID][]Call
+	known map[engine.OID]Code
+}
+
+// Code describes a body, and all functions that it may call.
+type Code struct {
+	Calls []Call
+	// SetsPosition is set if the code has any call of setval or seqd.advance, or a RESTART.
+	SetsPosition bool
 }
 
 // These constants limit the memory of a Finder. Beyond maxCalls, code counts as setting any sequence. So does a
@@ -22,27 +29,27 @@ const (
 	maxKnown = 256
 )
 
-// InFunction returns the calls in a function, and in all functions that it may call.
-func (f *Finder) InFunction(m *meter.Meter, oid engine.OID) []Call {
-	calls, known := f.known[oid]
+// InFunction describes a function.
+func (f *Finder) InFunction(m *meter.Meter, oid engine.OID) Code {
+	code, known := f.known[oid]
 	if known {
-		return calls
+		return code
 	}
 
 	if fn, ok := f.DB.FunctionByOID(oid); ok {
 		var err error
-		calls, err = f.search(m, bodyOf(fn))
+		code, err = f.search(m, bodyOf(fn))
 		if err != nil {
-			return calls // The statement may only have been canceled.
+			return code // The statement may only have been canceled.
 		}
 	}
 
 	if f.known == nil || len(f.known) == maxKnown {
-		f.known = map[engine.OID][]Call{}
+		f.known = map[engine.OID]Code{}
 	}
 
-	f.known[oid] = calls
-	return calls
+	f.known[oid] = code
+	return code
 }
 
 func bodyOf(fn *engine.Function) string {
@@ -53,17 +60,18 @@ func bodyOf(fn *engine.Function) string {
 }
 
 // InBody is like InFunction, for the body of a DO block.
-func (f *Finder) InBody(m *meter.Meter, text string) []Call {
-	calls, _ := f.search(m, text) // The statement reports the error itself.
-	return calls
+func (f *Finder) InBody(m *meter.Meter, text string) Code {
+	code, _ := f.search(m, text) // The statement reports the error itself.
+	return code
 }
 
-// search returns the calls in a body and its functions. If it cannot tell, it returns one that may set any sequence.
-func (f *Finder) search(m *meter.Meter, text string) ([]Call, error) {
+// search describes a body. If it cannot tell, it returns a call that may set any sequence.
+func (f *Finder) search(m *meter.Meter, text string) (Code, error) {
 	s := search{db: f.DB, visited: map[callee]bool{}, bodies: []body{{text: text}}}
 	for i := 0; i < len(s.bodies); i++ {
 		r := reader{search: &s, conditional: s.bodies[i].conditional}
 		err := parser.Scan(m, s.bodies[i].text, parser.Strings{}, r.read)
+		s.anyExecutes = s.anyExecutes || r.executes
 		if r.executes && r.quoted != nil {
 			r.own = append(r.own, *r.quoted)
 		}
@@ -74,11 +82,11 @@ func (f *Finder) search(m *meter.Meter, text string) ([]Call, error) {
 		}
 
 		if err != nil || len(r.own) > maxCalls || len(s.calls) > maxCalls {
-			return []Call{{Conditional: true}}, err
+			return Code{Calls: []Call{{Conditional: true}}, SetsPosition: true}, err
 		}
 	}
 
-	return s.calls, nil
+	return Code{Calls: s.calls, SetsPosition: s.sets || (s.anyExecutes && s.quotesSetter)}, nil
 }
 
 // search is the state of Finder.search.
@@ -87,6 +95,10 @@ type search struct {
 	visited map[callee]bool // The functions whose bodies are listed.
 	bodies  []body
 	calls   []Call
+
+	sets bool // A body sets a position.
+	// One function can build the statement that another executes.
+	anyExecutes, quotesSetter bool
 }
 
 // callee and body are a function's name and its text. If the call of the function is conditional, so are its own calls.

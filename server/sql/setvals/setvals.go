@@ -1,5 +1,6 @@
 // Package setvals predicts which sequences a statement or a function may set. A session uses the prediction to take a
 // turn before it reads such a sequence. A wrong prediction costs time or causes a conflict, but never repeats a value.
+// A session also locks the tables of code that can set any position. That prediction errs on the side of locking.
 //
 // The planner knows the calls in a statement, and which functions and triggers it runs. It does not know their bodies,
 // because a statement in PL/pgSQL can be planned only when it runs. A Finder therefore reads the tokens of those bodies.

@@ -23,6 +23,8 @@ func newFinder(t testing.TB) *Finder {
 		{"ping", "SELECT pong()"},
 		{"pong", "SELECT ping(), public.sets(5)"},
 		{"loops", "SELECT loops()"},
+		{"advance", "SELECT $1 + 1"},
+		{"builds", "SELECT format('ALTER SEQUENCE s RESTART %s', $1)"},
 	} {
 		err := tx.Put(&engine.Function{
 			OID:    engine.OID(30000 + i),
@@ -84,8 +86,33 @@ func TestEffectOfBody(t *testing.T) {
 		"-- setval('orders', v)\nRAISE NOTICE 'no setval(x)'": None,
 		"EXECUTE 'SELECT nextval($1)' USING seq":              None,
 	} {
-		if got := EffectOn(orders, f.InBody(nil, body)); got != want {
+		if got := EffectOn(orders, f.InBody(nil, body).Calls); got != want {
 			t.Errorf("%s: got %d, want %d", body, got, want)
+		}
+	}
+}
+
+func TestSetsPosition(t *testing.T) {
+	f := newFinder(t)
+	for body, want := range map[string]bool{
+		"PERFORM setval('s', nextval('s') + 1)":                  true,
+		"PERFORM ping()":                                         true,
+		`PERFORM SEQD . "advance"('s', m)`:                       true,
+		"ALTER SEQUENCE s RESTART WITH 5":                        true,
+		"ALTER TABLE t ALTER id RESTART":                         true,
+		"EXECUTE 'alter sequence s Restart with ' || m":          true,
+		"EXECUTE format('SELECT seqd.advance(%L, %s)', s, m)":    true,
+		"EXECUTE builds(m)":                                      true,
+		"SELECT 'unterminated":                                   true,
+		"RETURN nextval('s')":                                    false,
+		"RETURN advance(m)":                                      false,
+		"PERFORM seqd.nextval_range('s', public.advance(1))":     false,
+		"ALTER TABLE t ADD c int; SELECT restart, setval FROM t": false,
+		"RAISE NOTICE '%', builds(m)":                            false,
+		"EXECUTE 'SELECT max(id) FROM t' INTO m":                 false,
+	} {
+		if got := f.InBody(nil, body).SetsPosition; got != want {
+			t.Errorf("%s: got %t, want %t", body, got, want)
 		}
 	}
 }
@@ -105,7 +132,7 @@ func TestFinderRemembersFewFunctions(t *testing.T) {
 		f.InFunction(nil, oid)
 	}
 
-	if got := EffectOn(orders, f.InFunction(nil, 30001)); got != Computed || len(f.known) > maxKnown {
+	if got := EffectOn(orders, f.InFunction(nil, 30001).Calls); got != Computed || len(f.known) > maxKnown {
 		t.Errorf("got the effect %d, and %d known functions", got, len(f.known))
 	}
 }
@@ -117,7 +144,7 @@ func FuzzInBody(f *testing.F) {
 
 	finder := newFinder(f)
 	f.Fuzz(func(t *testing.T, body string) {
-		calls := finder.InBody(nil, body)
+		calls := finder.InBody(nil, body).Calls
 		EffectOn(orders, calls) // It must not panic.
 		if len(calls) > maxCalls {
 			t.Errorf("got %d calls", len(calls))

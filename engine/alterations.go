@@ -1,0 +1,153 @@
+package engine
+
+import (
+	"math"
+	"slices"
+
+	"seqd/engine/sequence"
+)
+
+// A transaction locks a sequence only when it first locks a table, which can be long after its nextval. It must then
+// find out whether another transaction has altered the sequence in between, and with what effect. Every node therefore
+// remembers the latest alterations of each sequence in use. They are not part of the replicated state.
+
+// Receipt describes values that a transaction has received from a shared sequence, with no alteration in between.
+type Receipt struct {
+	Values  sequence.Block // Covers the values; for a shuffled sequence, their positions.
+	Epoch   uint64         // The epoch of the values.
+	Version uint64         // The Sequence.Version that the transaction saw.
+}
+
+// Overtaking describes what other transactions have done to a sequence since a Receipt.
+type Overtaking struct {
+	Altered bool // One of them has altered the sequence. Otherwise the other fields are false.
+	Set     bool // One of those has also set the position.
+	Repeats bool // The sequence can now return a value of the Receipt, or may have returned it again.
+}
+
+// Alterations holds the latest alterations of one sequence. Its methods must be called in log order. The zero value is
+// ready to use.
+//
+// Invariant: a value that the sequence has returned since the first entry is in the field "reserved" of the entry that
+// was the latest at the time, or of a later one.
+type Alterations struct {
+	list []alteration // Oldest first.
+	// start is the position at which the current epoch began. It is unknown, and unused, until an entry is "moved".
+	start sequence.State
+}
+
+// alteration is one ALTER SEQUENCE, and what has happened to the sequence until the next one.
+type alteration struct {
+	index    uint64
+	reserved sequence.Block
+	renames  bool // It has changed only the name or an owner, and so has started no epoch.
+	set      bool // Its transaction has set the position.
+	moved    bool // The sequence may have gone back, because of that transaction or a later setval.
+}
+
+// maxAlterations limits the list. Older entries are merged, which can only cause a needless failure of a transaction
+// that has stayed open during all the later ones.
+const maxAlterations = 16
+
+// anyValue covers all values.
+var anyValue = sequence.Block{First: math.MinInt64, Last: math.MaxInt64, Increment: 1}
+
+// Alters reports whether a write is an alteration, given the previous definition and its effect. GRANT and REVOKE are
+// not, because PostgreSQL does not make them wait for the sequence's users either.
+func (w *PutSequence) Alters(old *Sequence, e *Effect) bool {
+	next := &w.Sequence
+	sameIdentity := old.Schema == next.Schema && old.Name == next.Name && old.Owner == next.Owner &&
+		old.OwnedBy == next.OwnedBy
+
+	// If the caller has already loaded a later definition, the previous one is unknown.
+	return e.Kind == EffectReset || !sameIdentity || old.Version != w.Expect
+}
+
+// Altered records a write for which Alters is true.
+func (h *Alterations) Altered(index uint64, old *Sequence, w *PutSequence, e *Effect) {
+	a := alteration{index: index, renames: e.Kind != EffectReset}
+	if !a.renames {
+		h.start = e.State
+		a.set = w.Move == MoveTo
+		a.moved = w.Move != MoveNone || old.Version != w.Expect || turnsBack(old.Params, w.Sequence.Params)
+		a.reserved = w.Allocated
+	}
+
+	if next := &w.Sequence; old.Permutation() != next.Permutation() { // Any position can now stand for any value.
+		a.moved = true
+		a.reserved = sequence.Block{First: next.Params.Min, Last: next.Params.Max, Increment: 1}
+	}
+
+	h.add(a)
+}
+
+// turnsBack reports whether new parameters can make a sequence return its earlier values without a new position.
+func turnsBack(old, next sequence.Params) bool {
+	wrapsElsewhere := next.Cycle && (!old.Cycle || old.Min != next.Min || old.Max != next.Max)
+	return wrapsElsewhere || (old.Increment > 0) != (next.Increment > 0)
+}
+
+// SetVal records a setval. It is an alteration only if its transaction has locked the sequence.
+func (h *Alterations) SetVal(index uint64, c *SetVal, to sequence.State) {
+	h.start = to
+	if c.Locked {
+		h.add(alteration{index: index, set: true})
+	}
+	if n := len(h.list); n > 0 {
+		h.list[n-1].moved = true
+	}
+}
+
+// Reserved records that the leader may return some values.
+func (h *Alterations) Reserved(b sequence.Block) {
+	if n := len(h.list); n > 0 {
+		h.list[n-1].reserved = sequence.Cover(h.list[n-1].reserved, b)
+	}
+}
+
+// Missed records that a snapshot has replaced some log entries, and assumes the worst about them. The arguments
+// describe the sequence before and after.
+func (h *Alterations) Missed(old, now *Sequence, oldEpoch uint64, at Position) {
+	if old.Version != now.Version {
+		h.add(alteration{index: max(now.Version, at.Epoch), set: at.Epoch != oldEpoch, renames: at.Epoch == oldEpoch})
+	}
+	if at.Epoch != oldEpoch {
+		h.SetVal(at.Epoch, &SetVal{}, at.State)
+	}
+	h.Reserved(anyValue)
+}
+
+func (h *Alterations) add(a alteration) {
+	if len(h.list) == maxAlterations {
+		first, second := h.list[0], &h.list[1]
+		second.reserved = sequence.Cover(first.reserved, second.reserved)
+		second.renames = second.renames && first.renames
+		second.set = second.set || first.set
+		second.moved = second.moved || first.moved
+		h.list = slices.Delete(h.list, 0, 1)
+	}
+
+	h.list = append(h.list, a)
+}
+
+// Since returns what has happened since a receipt. The argument p holds the sequence's current parameters.
+func (h *Alterations) Since(r Receipt, p sequence.Params) (o Overtaking) {
+	first := slices.IndexFunc(h.list, func(a alteration) bool {
+		return a.index > r.Epoch && (!a.renames || a.index > r.Version)
+	})
+	if first < 0 {
+		return o
+	}
+
+	// Without a move, the sequence returns only what it would have returned without the alterations.
+	moved := false
+	for _, a := range h.list[first:] {
+		moved = moved || a.moved
+		o.Set = o.Set || a.set
+		o.Repeats = o.Repeats || (moved && sequence.MayShare(a.reserved, r.Values))
+	}
+
+	o.Altered = true
+	o.Repeats = o.Repeats || (moved && sequence.MayShare(sequence.Remaining(p, h.start), r.Values))
+	return o
+}

@@ -1,0 +1,52 @@
+package allocator
+
+import "seqd/engine"
+
+// This file keeps the engine.Alterations of each handle up to date, on every node. Allocation does not depend on them.
+
+// Since returns what other transactions have done to the sequence since a receipt, as far as this node has applied the
+// Raft log.
+func (s *Sequence) Since(r engine.Receipt) engine.Overtaking {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.past == nil {
+		return engine.Overtaking{}
+	}
+	return s.past.alterations.Since(r, s.def.Params)
+}
+
+// sequenceWrites returns the writes of a command to existing sequences.
+func sequenceWrites(c engine.Command) (writes map[engine.OID]*engine.PutSequence) {
+	commit, ok := c.(*engine.Commit)
+	if !ok {
+		return nil
+	}
+
+	for _, w := range commit.Writes {
+		if put, ok := w.(*engine.PutSequence); ok && put.Expect != 0 {
+			if writes == nil {
+				writes = map[engine.OID]*engine.PutSequence{}
+			}
+			writes[put.Sequence.OID] = put
+		}
+	}
+
+	return writes
+}
+
+// noteEffect records an effect of a command before the handle is updated. The argument put is the command's write to
+// the sequence, or nil. s.mu must be held.
+func (s *Sequence) noteEffect(index uint64, c engine.Command, put *engine.PutSequence, e *engine.Effect) {
+	set, _ := c.(*engine.SetVal)
+	isReset := e.Kind == engine.EffectReset && e.EndsEpoch(index)
+
+	switch {
+	case put != nil && (isReset || e.Kind == engine.EffectChanged) && put.Alters(s.def, e):
+		s.keepPast().alterations.Altered(index, s.def, put, e)
+	case set != nil && isReset && (set.Locked || s.past != nil):
+		s.keepPast().alterations.SetVal(index, set, e.State)
+	case e.Kind == engine.EffectReserved && s.past != nil:
+		s.past.alterations.Reserved(e.Block)
+	}
+}
