@@ -17,10 +17,8 @@ type txRows struct {
 	// exclusive is set if the transaction has locked the whole table (see Tx.RelyOn). Otherwise other transactions
 	// can commit changes to the table, and Tx.Follow updates txRows.seen to include them.
 	exclusive bool
-	// rewritten is set if the transaction has replaced all rows, for example with TRUNCATE.
-	rewritten bool
-	// convertedEmpty is set by Tx.ConvertEmpty.
-	convertedEmpty bool
+	// snapshot is set once the transaction has changed the table in a way that the rows in its snapshot do not reflect.
+	snapshot *ConvertedSnapshot
 	// truncations is the number of times that the transaction has truncated the table.
 	truncations int
 	// dropped is set if the transaction itself has dropped the table.
@@ -46,10 +44,13 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 
 	rows = r.now.fork(table)
 	ok = true
-	rows.origin = committed
+	if !r.exclusive || rows.origin != nil { // See Tx.Recast.
+		rows.origin = committed.Committed()
+	}
 
 	r.seen.Changes(committed, func(row Row) {
-		ok = ok && rows.Has(row)
+		_, kept := rows.Kept(row)
+		ok = ok && kept
 		rows.remove(row.Number)
 	}, func(row Row) {
 		_, taken := rows.Get(row.Number)
@@ -112,9 +113,6 @@ func (t *Tx) Has(table OID) (has, exclusive bool) {
 	r := t.rows[table]
 	return r != nil, r != nil && r.exclusive
 }
-
-// Rewritten reports whether the transaction has truncated or rewritten a table.
-func (t *Tx) Rewritten(table OID) bool { return t.rows[table] != nil && t.rows[table].rewritten }
 
 // Over applies the transaction's changes to a table on top of the given committed rows, which can come from any
 // snapshot, and returns the result.
@@ -188,7 +186,6 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	r.put(row)
 	t.wrote(t.rows[table], row)
 	r.Next = next
-	t.rows[table].rewritten = true
 }
 
 // Recast must be called before a table's column types change. The committed rows still use the old types, so they
@@ -196,13 +193,25 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 // have been called for the table.
 func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
 
-// ConvertEmpty records a change to the columns of an empty table that would have rewritten its rows. The rows in a
-// snapshot do not match the new columns. RelyOn must have been called for the table.
-func (t *Tx) ConvertEmpty(table OID) { t.modify(table).convertedEmpty = true }
+// ConvertedSnapshot replaces the rows of a table in the snapshot of a transaction that has altered or truncated it.
+type ConvertedSnapshot struct {
+	// Rows are the rows to pass to Tx.Over. Rows that another transaction has updated or deleted since the snapshot
+	// match the table's new definition. The others are as committed, because Tx.Over replaces them.
+	Rows *Rows
+	// Lost is set if the snapshot could not be converted, so that the transaction can no longer read the table.
+	Lost bool
+}
 
-// ConvertedEmpty reports whether Tx.ConvertEmpty was called for a table.
-func (t *Tx) ConvertedEmpty(table OID) bool {
-	return t.rows[table] != nil && t.rows[table].convertedEmpty
+// ConvertSnapshot replaces the rows of a table in the transaction's snapshot. A rollback to a savepoint undoes that.
+// RelyOn must have been called for the table.
+func (t *Tx) ConvertSnapshot(table OID, s ConvertedSnapshot) { t.modify(table).snapshot = &s }
+
+// ConvertedSnapshot returns the replacement for a table's rows in the snapshot, or nil if there is none. t may be nil.
+func (t *Tx) ConvertedSnapshot(table OID) *ConvertedSnapshot {
+	if t == nil || t.rows[table] == nil {
+		return nil
+	}
+	return t.rows[table].snapshot
 }
 
 // Made reports whether the transaction itself wrote the given row. The row must be visible to the transaction, and
@@ -218,13 +227,13 @@ func (t *Tx) Delete(table OID, number uint32) {
 	}
 }
 
-// Truncate removes all rows. RelyOn must have been called for the table.
+// Truncate removes all rows, including those in the snapshot. RelyOn must have been called for the table.
 func (t *Tx) Truncate(table OID) {
 	r := t.writable(table)
 	t.usage.Growth -= r.Bytes
 	t.discard(t.rows[table], t.rows[table].written)
 	*r = Rows{Table: table, Next: 1, changed: true, origin: r.origin}
-	t.rows[table].rewritten = true
+	t.ConvertSnapshot(table, ConvertedSnapshot{Rows: t.rows[table].seen})
 	t.rows[table].truncations++
 }
 
@@ -418,13 +427,21 @@ func (t *Tx) RowsView() RowsView {
 	return RowsView{t.savedRows()}
 }
 
-// Over is like Tx.Over. The changes to a temporary, rewritten or converted table replace the committed rows.
+// ConvertedSnapshot is like Tx.ConvertedSnapshot.
+func (v RowsView) ConvertedSnapshot(table OID) *ConvertedSnapshot {
+	if r, ok := denseGet(v.rows, table); ok {
+		return r.snapshot
+	}
+	return nil
+}
+
+// Over is like Tx.Over. The changes to a temporary table replace the committed rows.
 func (v RowsView) Over(table OID, committed *Rows) (*Rows, error) {
 	r, changed := denseGet(v.rows, table)
 	switch {
 	case !changed:
 		return committed, nil
-	case r.rewritten || r.convertedEmpty || IsTemporary(table):
+	case IsTemporary(table):
 		return r.now, nil
 	}
 

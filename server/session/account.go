@@ -201,6 +201,11 @@ func (s *Session) pins() *pinned.Set {
 func (s *Session) pinTables(seen map[engine.OID]query.Seen) {
 	if s.tx.snapshot != nil {
 		s.directory.pins.AddSnapshot(s.pins(), s.tx.snapshot.Contents)
+		for _, x := range s.tx.snapshot.altered {
+			if pinned.Worthwhile(x.rows) {
+				s.directory.pins.AddTable(s.pins(), s.database, x.rows)
+			}
+		}
 		return
 	}
 

@@ -1,97 +1,158 @@
 package session
 
 import (
-	"slices"
-
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/query"
 	"seqd/server/sql/tuple"
 )
+
+// DDL converts only the newest rows of a table, so the rows in a snapshot must be brought up to date before they can be
+// read. query.AlterRows does that for the transaction's own DDL, and this file does it for that of other transactions.
 
 func errConcurrentAlter() error {
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent ALTER TABLE")
 }
 
-// snapshotRowsReadable reports whether a table's rows in the snapshot are still valid after the ALTER TABLE statements
-// that other transactions have committed. The transaction itself must not have converted or filled a column. Its other
-// changes to the definition do not affect the rows.
-func (s *state) snapshotRowsReadable(newest *engine.Contents, table engine.OID) bool {
-	was := s.tableIn(s.tx.snapshot.Contents, table)
-	committed := s.tableIn(newest, table)
-	own, ok := s.db().TableByOID(table)
-	switch {
-	case was == own:
-		return true
-	case !ok || committed == nil:
-		return false
-	case was.Version == committed.Version:
-		return true
+// rowLayout holds the parts of a table's committed definition that determine what its rows store.
+type rowLayout struct {
+	table *engine.Table // Nil if the table does not exist.
+	keys  engine.OID    // The newest unique index whose keys are stored in the rows, or 0.
+}
+
+func (s *state) layoutIn(c *engine.Contents, table engine.OID) (l rowLayout) {
+	db, ok := c.Catalog.DatabaseByOID(s.database)
+	if !ok {
+		return l
 	}
 
-	// A definition does not show whether the rows were rewritten, because a default may have been set or dropped after
-	// its column was added. It decides only if no row is left to compare.
-	suspect := false
-	used := make([]bool, min(len(committed.Columns), len(own.Columns)))
+	l.table, _ = db.TableByOID(table)
+	db.IndexesOf(table, func(i *engine.Index) bool {
+		if i.Unique && query.CallsFunction(i) {
+			l.keys = max(l.keys, i.OID)
+		}
+		return true
+	})
+
+	return l
+}
+
+// adaptedRows holds a table's rows in a snapshot, and the layout that they match.
+type adaptedRows struct {
+	rowLayout
+	rows *engine.Rows
+}
+
+// snapshotRows returns a table's committed rows in the transaction's snapshot, adapted to its definition in newest.
+// own is the result of the transaction's own DDL, if any.
+func (s *state) snapshotRows(
+	newest *engine.Contents, table engine.OID, own *engine.ConvertedSnapshot,
+) (*engine.Rows, error) {
+	then := s.tx.snapshot
+	rows := s.readRows(then.Contents, table)
+	switch {
+	case own != nil && own.Lost:
+		return nil, errConcurrentAlter()
+	case own != nil:
+		return own.Rows, nil
+	case rows.Len() == 0 || newest.Catalog == then.Catalog:
+		return rows, nil
+	}
+
+	was, ok := then.altered[table]
+	if !ok {
+		was = adaptedRows{s.layoutIn(then.Contents, table), rows}
+	}
+
+	now := adaptedRows{rowLayout: s.layoutIn(newest, table)}
+	if now.table == nil {
+		return nil, errConcurrentAlter()
+	}
+	if now.table.Version == was.table.Version && now.keys == was.keys {
+		return was.rows, nil
+	}
+
+	now.rows = s.readRows(newest, table)
+	if now.rows, ok = adaptRows(was, now); !ok {
+		return nil, errConcurrentAlter()
+	}
+
+	if then.altered == nil {
+		then.altered = map[engine.OID]adaptedRows{}
+	}
+
+	then.altered[table] = now
+	return now.rows, nil
+}
+
+// adaptRows returns the rows of was in the layout of now. It returns false if DDL has changed a value in an existing
+// column, or if the values of a new column are unknown.
+//
+// A definition does not show how a column was filled, because its default may have been set or dropped later. The rows
+// that have been neither updated nor deleted show it instead.
+func adaptRows(was, now adaptedRows) (*engine.Rows, bool) {
+	used := make([]bool, len(was.table.Columns))
 	for i := range used {
-		used[i] = !own.Columns[i].Dropped
-		switch {
-		case !used[i]:
-		case i >= len(was.Columns):
-			if committed.Columns[i].Generated {
+		used[i] = !now.table.Columns[i].Dropped
+	}
+
+	var superseded, later []engine.Row // The rows that only was has, and the rows that only now has.
+	var fill string                    // The encoded values of the new columns.
+	rewritten, filled, ok := false, 0, true
+	was.rows.Changes(now.rows, func(row engine.Row) {
+		is, kept := now.rows.Kept(row)
+		if !kept {
+			superseded = append(superseded, row)
+			return
+		}
+
+		rewritten = true
+		ok = ok && tuple.Equal(row.Values, is.Values, used)
+		if _, tail := tuple.Cut(is.Values, len(used)); tail != "" {
+			ok = ok && (filled == 0 || tail == fill)
+			fill = tail
+			filled++
+		}
+	}, func(row engine.Row) {
+		if _, kept := was.rows.Kept(row); !kept {
+			later = append(later, row)
+		}
+	})
+
+	kept := was.rows.Len() - len(superseded)
+	switch {
+	case !ok, filled > 0 && filled < kept:
+		return nil, false
+	case len(superseded) > 0 && !convertible(was.table, now.table, kept, filled):
+		return nil, false
+	case !rewritten:
+		return was.rows, true
+	}
+
+	if fill != "" {
+		for i, row := range superseded {
+			head, _ := tuple.Cut(row.Values, len(used))
+			superseded[i].Values = head + fill
+		}
+	}
+
+	return now.rows.Edited(now.table.OID, later, superseded), true
+}
+
+// convertible reports whether the rows that only a snapshot has are valid for a table's new definition, once they have
+// the same values in the new columns as the kept rows. filled is the number of kept rows that have such values.
+func convertible(was, now *engine.Table, kept, filled int) bool {
+	for i := range now.Columns {
+		switch c := &now.Columns[i]; {
+		case c.Dropped:
+		case i < len(was.Columns):
+			if !query.Widens(&was.Columns[i], c) {
 				return false
 			}
-			suspect = suspect || committed.Columns[i].MayFill()
-		case own.Columns[i].Type != was.Columns[i].Type:
+		case c.Generated, kept == 0 && c.MayFill():
 			return false
 		}
 	}
 
-	rows := s.compareRows(newest, committed, used)
-	return !rows.rewritten && (rows.kept > 0 || !suspect)
-}
-
-// tableIn returns the definition of a table in c, or nil.
-func (s *state) tableIn(c *engine.Contents, table engine.OID) *engine.Table {
-	db, ok := c.Catalog.DatabaseByOID(s.database)
-	if !ok {
-		return nil
-	}
-
-	t, _ := db.TableByOID(table)
-	return t
-}
-
-// rowComparison describes what has happened to a table's rows since the snapshot.
-type rowComparison struct {
-	version   uint64 // Version of the table's committed definition.
-	used      []bool // The columns that were compared.
-	kept      int    // Number of rows that have been neither updated nor deleted.
-	rewritten bool   // ALTER TABLE has changed a value in one of those rows.
-}
-
-// compareRows compares a table's rows in the snapshot with the newest ones. UPDATE gives a row a new number, so only
-// ALTER TABLE can change its values while both its number and its ID stay the same.
-func (s *state) compareRows(newest *engine.Contents, t *engine.Table, used []bool) rowComparison {
-	then := s.tx.snapshot
-	if c := then.compared[t.OID]; c.version == t.Version && slices.Equal(c.used, used) {
-		return c
-	}
-
-	old := s.readRows(then.Contents, t.OID)
-	now := s.readRows(newest, t.OID)
-	c := rowComparison{version: t.Version, used: used, kept: old.Len()}
-	old.Changes(now, func(was engine.Row) {
-		if is, ok := now.Get(was.Number); ok && is.ID() == was.ID() {
-			c.rewritten = c.rewritten || !tuple.Equal(was.Values, is.Values, used)
-		} else {
-			c.kept--
-		}
-	}, func(engine.Row) {})
-
-	if then.compared == nil {
-		then.compared = map[engine.OID]rowComparison{}
-	}
-
-	then.compared[t.OID] = c
-	return c
+	return filled != 1 // A single row does not show whether the default was constant.
 }

@@ -3,11 +3,11 @@ package query
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/builtin"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/timezone"
@@ -37,21 +37,6 @@ func (c *TableChange) Converts(column int16) bool {
 		old.Type != now.Type || (old.Typmod != now.Typmod && now.Typmod >= 0) || old.Domain != now.Domain)
 }
 
-// invalidatesRows reports whether rows that were stored for the old definition may be wrong for the new one.
-func (c *TableChange) invalidatesRows(zone *time.Location) bool {
-	for i, old := range c.Old.Columns {
-		column := int16(i + 1)
-		if !c.Converts(column) {
-			continue
-		}
-		if old.Type != c.New.Columns[i].Type || c.generates(column) || !c.relabels(column, &constExpr{}, zone) {
-			return true
-		}
-	}
-
-	return slices.ContainsFunc(c.Added.Columns[len(c.Old.Columns):], func(c engine.Column) bool { return c.MayFill() })
-}
-
 // redefines reports whether PostgreSQL creates the constraints and indexes on a column again.
 func (c *TableChange) redefines(column int16) bool {
 	_, retyped := c.Using[column]
@@ -65,12 +50,19 @@ func (c *TableChange) generates(column int16) bool {
 
 // relabels reports whether the values of a column are valid for its new type as they are, so that PostgreSQL does not
 // rewrite the table (ATColumnChangeRequiresRewrite). e is the conversion.
-func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
+func (c *TableChange) relabels(s Session, column int16, e expr) bool {
 	old := c.Old.ColumnAt(column)
 	now := c.New.ColumnAt(column)
 	from, to := pgtypes.OID(old.Type), pgtypes.OID(now.Type)
-	ref, ok := c.Using[column].(*parser.ColumnRef)
-	if c.Using[column] != nil && (!ok || ref.Star || ref.Fields[len(ref.Fields)-1] != old.Name) {
+	using := c.Using[column]
+	if cast, ok := using.(*parser.TypeCast); ok { // A cast to the new type does what the conversion would do anyway.
+		if t, err := namespace.ResolveAny(s, &cast.Type); err == nil && t.Type == to && t.Typmod == now.Typmod {
+			using = cast.Arg
+		}
+	}
+
+	ref, ok := using.(*parser.ColumnRef)
+	if using != nil && (!ok || ref.Star || ref.Fields[len(ref.Fields)-1] != old.Name) {
 		return false
 	}
 	if hasDomainConstraint(e) {
@@ -78,9 +70,16 @@ func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 	}
 	if (from == pgtypes.Timestamp && to == pgtypes.Timestamptz) ||
 		(from == pgtypes.Timestamptz && to == pgtypes.Timestamp) {
-		east, fixed := timezone.Fixed(zone)
+		east, fixed := timezone.Fixed(s.Style().Zone)
 		return fixed && east == 0 && (now.Typmod < 0 || now.Typmod >= maxTimePrecision)
 	}
+
+	return Widens(old, now)
+}
+
+// Widens reports whether a column's new type accepts every value of its old type as it is stored.
+func Widens(old, now *engine.Column) bool {
+	from, to := pgtypes.OID(old.Type), pgtypes.OID(now.Type)
 	if from != to {
 		cast, ok := builtin.FindCast(from, to)
 		return ok && cast.Method == 'b' && now.Typmod < 0
@@ -142,8 +141,12 @@ func AlterRows(s Session, change TableChange) error {
 	defer a.execution.memory.Close()
 
 	a.guard = &guard{rel: newHeapRelation(s.Database(), change.New)}
+	if err := a.compareSnapshot(); err != nil {
+		return err
+	}
+
 	rows, _ := tx.Rows(was.OID)
-	if rows.Len() == 0 {
+	if rows.Len() == 0 && len(a.superseded) == 0 {
 		return a.empty()
 	}
 	if err := a.columns(false); err != nil {
@@ -164,10 +167,6 @@ func AlterRows(s Session, change TableChange) error {
 
 // empty alters a table that has no rows. It ignores unsupported features, because no row needs them yet.
 func (a *alteration) empty() (err error) {
-	if a.invalidatesRows(a.s.Style().Zone) {
-		a.tx.ConvertEmpty(a.Old.OID)
-	}
-
 	writes := a.s.Running().writes
 	if a.s.Database().FunctionCount() > 0 {
 		err = a.columns(true)
@@ -194,6 +193,78 @@ type alteration struct {
 	rewrite   bool   // The encoded rows change.
 	moved     bool   // PostgreSQL would rewrite the table, and build all its indexes again.
 	cells     int
+	// snapshot holds the table's committed rows in the transaction's snapshot. outdated is set if they are not the
+	// newest rows, and superseded lists the rows among them that other transactions have since updated or deleted.
+	snapshot   *engine.Rows
+	outdated   bool
+	superseded []engine.Row
+}
+
+// compareSnapshot finds the changes that other transactions have made to the rows since the snapshot, if there is one.
+func (a *alteration) compareSnapshot() error {
+	if repeatable, _ := a.s.Repeatable(); !repeatable {
+		return nil
+	}
+
+	then, err := a.s.Visible(a.Old.OID)
+	if sqlstate.CodeOf(err) == sqlstate.SerializationFailure {
+		a.tx.ConvertSnapshot(a.Old.OID, engine.ConvertedSnapshot{Lost: true}) // Only a later read needs to fail.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	now, err := a.s.Newest(a.Old.OID)
+	if err != nil {
+		return err
+	}
+
+	a.snapshot = then.Committed
+	a.snapshot.Changes(now.Committed, func(row engine.Row) {
+		a.outdated = true
+		if _, kept := now.Committed.Kept(row); !kept {
+			a.superseded = append(a.superseded, row)
+		}
+	}, func(engine.Row) { a.outdated = true })
+
+	return nil
+}
+
+// convertSnapshot converts the rows that only the transaction's snapshot still has, so that the transaction continues
+// to see them, and fails if it tries to change them. If PostgreSQL rewrites the table, it shows the newest rows
+// instead, which lets the transaction overwrite changes that it has not read. seqd gives up the snapshot in that case.
+func (a *alteration) convertSnapshot(from, to *frame) error {
+	if !a.outdated {
+		return nil
+	}
+	if a.moved {
+		a.tx.ConvertSnapshot(a.Old.OID, engine.ConvertedSnapshot{Lost: true})
+		return nil
+	}
+
+	size := 0
+	for i := range a.superseded {
+		row := &a.superseded[i]
+		err := a.convert(*row, from, to)
+		if err != nil {
+			return err
+		}
+		if row.Values, err = a.guard.rel.encode(a.s, to.row); err != nil {
+			return err
+		}
+
+		size += engine.RowSize(row.Values)
+		if err := a.s.Grow(a.New, size); err != nil {
+			return err
+		}
+		if err := a.execution.tick(); err != nil {
+			return err
+		}
+	}
+
+	a.tx.ConvertSnapshot(a.Old.OID, engine.ConvertedSnapshot{Rows: a.snapshot.Edited(a.Old.OID, nil, a.superseded)})
+	return nil
 }
 
 // columns determines how the value of each column is computed. If the table is empty, it evaluates only the defaults
@@ -230,7 +301,7 @@ func (a *alteration) columns(empty bool) error {
 			if e, err = an.converted(a.old, now, i, a.Using[c.Attnum]); err != nil {
 				return err
 			}
-			a.rewrite, a.moved = true, a.moved || !a.relabels(c.Attnum, e, a.s.Style().Zone)
+			a.rewrite, a.moved = true, a.moved || !a.relabels(a.s, c.Attnum, e)
 		}
 
 		a.sources = append(a.sources, e)
@@ -310,11 +381,14 @@ func (a *alteration) all() error {
 		}
 	}
 
-	if a.rewrite {
-		return a.buildIndexes()
+	if !a.rewrite {
+		return nil
+	}
+	if err := a.convertSnapshot(from, to); err != nil {
+		return err
 	}
 
-	return nil
+	return a.buildIndexes()
 }
 
 // buildIndexes builds the indexes that are new, or whose keys may have changed.
@@ -334,7 +408,8 @@ func (a *alteration) buildIndexes() error {
 	return nil
 }
 
-func (a *alteration) one(row engine.Row, from, to *frame) error {
+// convert computes the columns of a row for the new definition, except for generated columns.
+func (a *alteration) convert(row engine.Row, from, to *frame) error {
 	if err := a.old.decodeFor(a.s, row, from.row); err != nil {
 		return err
 	}
@@ -348,6 +423,14 @@ func (a *alteration) one(row engine.Row, from, to *frame) error {
 		if to.row[i], err = e.eval(from); err != nil {
 			return err
 		}
+	}
+
+	return nil
+}
+
+func (a *alteration) one(row engine.Row, from, to *frame) error {
+	if err := a.convert(row, from, to); err != nil {
+		return err
 	}
 
 	if a.rewrite {

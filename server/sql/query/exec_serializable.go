@@ -132,5 +132,7 @@ func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 		return false, err
 	}
 
-	return err != nil || x.keys[string(key)], nil
+	// If the transaction has added a column with a default, other transactions' rows lack that value.
+	isNull := func(column int16) bool { return f.row[rel.place(column)].IsNull() }
+	return err != nil || x.keys[string(key)] || (engine.IsPrivate(t.Version) && x.index.reads(isNull)), nil
 }
