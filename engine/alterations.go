@@ -87,8 +87,8 @@ func turnsBack(old, next sequence.Params) bool {
 	return wrapsElsewhere || (old.Increment > 0) != (next.Increment > 0)
 }
 
-// SetVal records a setval. It is an alteration only if its transaction has locked the sequence.
-func (h *Alterations) SetVal(index uint64, c *SetVal, to sequence.State) {
+// PositionSet records a setval. It is an alteration only if its transaction has locked the sequence.
+func (h *Alterations) PositionSet(index uint64, c *SetVal, to sequence.State) {
 	h.start = to
 	if c.Locked {
 		h.add(alteration{index: index, set: true})
@@ -112,7 +112,7 @@ func (h *Alterations) Missed(old, now *Sequence, oldEpoch uint64, at Position) {
 		h.add(alteration{index: max(now.Version, at.Epoch), set: at.Epoch != oldEpoch, renames: at.Epoch == oldEpoch})
 	}
 	if at.Epoch != oldEpoch {
-		h.SetVal(at.Epoch, &SetVal{}, at.State)
+		h.PositionSet(at.Epoch, &SetVal{}, at.State)
 	}
 	h.Reserved(anyValue)
 }
