@@ -1,6 +1,8 @@
 package session
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/query"
@@ -11,7 +13,9 @@ import (
 // read. query.AlterRows does that for the transaction's own DDL, and this file does it for that of other transactions.
 
 func errConcurrentAlter() error {
-	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent ALTER TABLE")
+	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent ALTER TABLE").
+		WithDetail("The rows in this transaction's snapshot cannot be converted to a table's current definition.").
+		WithHint("Retry the transaction. If it alters the table itself, begin it with LOCK TABLE.")
 }
 
 // rowLayout holds the parts of a table's committed definition that determine what its rows store.
@@ -120,7 +124,10 @@ func adaptRows(was, now adaptedRows) (*engine.Rows, bool) {
 	})
 
 	kept := was.rows.Len() - len(superseded)
+	grown := slices.ContainsFunc(now.table.Columns[len(used):], func(c engine.Column) bool { return !c.Dropped })
 	switch {
+	case kept == 0 && grown && !updatedToNull(superseded, later, len(used)):
+		return nil, false
 	case !ok, filled > 0 && filled < kept:
 		return nil, false
 	case len(superseded) > 0 && !convertible(was.table, now.table, kept, filled):
@@ -137,6 +144,26 @@ func adaptRows(was, now adaptedRows) (*engine.Rows, bool) {
 	}
 
 	return now.rows.Edited(now.table.OID, later, superseded), true
+}
+
+// updatedToNull reports whether some superseded rows have later versions, and all of those are NULL after the first n
+// columns. An UPDATE keeps the values that it does not assign, so the new columns then had no default.
+func updatedToNull(superseded, later []engine.Row, n int) (found bool) {
+	ids := make(map[uint64]bool, len(superseded))
+	for _, row := range superseded {
+		ids[row.ID()] = true
+	}
+
+	for _, row := range later {
+		if ids[row.ID()] {
+			if _, tail := tuple.Cut(row.Values, n); tail != "" {
+				return false
+			}
+			found = true
+		}
+	}
+
+	return found
 }
 
 // convertible reports whether the rows that only a snapshot has are valid for a table's new definition, once they have

@@ -174,11 +174,14 @@ func (s *executor) setPersistence(a *parser.AlterPersistenceStmt) (string, error
 
 		t, _ := tableWithRows(found)
 		err := s.setTablePersistence(found, t, engine.Persistence(a.Persistence))
-		if err == nil && t.Persistence != engine.Persistence(a.Persistence) {
-			err = s.rebuild(tag, t)
+		if err != nil || t.Persistence == engine.Persistence(a.Persistence) {
+			return tag, err
+		}
+		if err := query.MoveRows(s.Evaluator(), t); err != nil {
+			return "", err
 		}
 
-		return tag, err
+		return tag, s.rebuild(tag, t)
 	}
 
 	seq, pos, again, err := s.lockFoundSequence(a.Name, seq, engine.AccessExclusive)

@@ -119,6 +119,24 @@ func CheckConversion(s Session, was, is *engine.Table, column int16, using parse
 	return err
 }
 
+// MoveRows is called for DDL that changes no row, but for which PostgreSQL rewrites the table. See convertSnapshot.
+func MoveRows(s Session, t *engine.Table) error {
+	if repeatable, _ := s.Repeatable(); !repeatable {
+		return nil
+	}
+
+	tx, err := s.LockTable(t.OID, engine.AccessExclusive)
+	if err != nil {
+		return err
+	}
+
+	a := &alteration{TableChange: &TableChange{Old: t}, s: s, tx: tx, moved: true}
+	if err := a.compareSnapshot(); err != nil {
+		return err
+	}
+	return a.convertSnapshot(nil, nil)
+}
+
 // AlterRows converts the rows of a table to its new definition, and returns an error if a row violates that
 // definition. It evaluates only the expressions that the change affects. The transaction must already contain the
 // new definition.
@@ -381,10 +399,10 @@ func (a *alteration) all() error {
 		}
 	}
 
-	if !a.rewrite {
+	if !a.rewrite && !a.moved {
 		return nil
 	}
-	if err := a.convertSnapshot(from, to); err != nil {
+	if err := a.convertSnapshot(from, to); err != nil || !a.rewrite {
 		return err
 	}
 
