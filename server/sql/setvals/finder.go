@@ -17,7 +17,7 @@ type Finder struct {
 // Code describes a body, and all functions that it may call.
 type Code struct {
 	Calls []Call
-	// SetsPosition is set if the code has any call of setval or seqd.advance, or a RESTART.
+	// SetsPosition is set if the code can call setval or seqd.advance, restart a sequence, or choose where one starts.
 	SetsPosition bool
 }
 
@@ -71,7 +71,7 @@ func (f *Finder) search(m *meter.Meter, text string) (Code, error) {
 	for i := 0; i < len(s.bodies); i++ {
 		r := reader{search: &s, conditional: s.bodies[i].conditional}
 		err := parser.Scan(m, s.bodies[i].text, parser.Strings{}, r.read)
-		s.anyExecutes = s.anyExecutes || r.executes
+		s.sets = s.sets || r.setter.result()
 		if r.executes && r.quoted != nil {
 			r.own = append(r.own, *r.quoted)
 		}
@@ -86,7 +86,7 @@ func (f *Finder) search(m *meter.Meter, text string) (Code, error) {
 		}
 	}
 
-	return Code{Calls: s.calls, SetsPosition: s.sets || (s.anyExecutes && s.quotesSetter)}, nil
+	return Code{Calls: s.calls, SetsPosition: s.sets}, nil
 }
 
 // search is the state of Finder.search.
@@ -95,10 +95,7 @@ type search struct {
 	visited map[callee]bool // The functions whose bodies are listed.
 	bodies  []body
 	calls   []Call
-
-	sets bool // A body sets a position.
-	// One function can build the statement that another executes.
-	anyExecutes, quotesSetter bool
+	sets    bool // See Code.SetsPosition.
 }
 
 // callee and body are a function's name and its text. If the call of the function is conditional, so are its own calls.

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"seqd/engine"
 	"seqd/server/sql/parser"
 )
 
@@ -22,8 +21,7 @@ type reader struct {
 	conditional bool // The call of the body is conditional.
 	branched    bool // The code can branch between the latest nextval, or its start, and the current token.
 	returning   bool // The current statement is RETURN.
-	alters      bool // The current statement has the word ALTER.
-	inSeqd      bool // The latest word is "seqd", or the name in seqd.advance.
+	setter      setterReader
 
 	// quoted stands for the strings that contain "setval". It counts as a call if the body has EXECUTE.
 	quoted   *Call
@@ -62,7 +60,7 @@ func (r *reader) read(t parser.Token) error {
 		}
 	}
 
-	r.readSetter(t)
+	r.setter.read(r.db, t)
 	switch {
 	case isPunctuation("("):
 		r.depth++
@@ -90,32 +88,6 @@ func (r *reader) read(t parser.Token) error {
 	}
 
 	return nil
-}
-
-// setters lists the words with which a statement sets a position.
-var setters = []string{"setval", "advance", "restart"}
-
-// readSetter looks for the tokens that decide Code.SetsPosition.
-func (r *reader) readSetter(t parser.Token) {
-	switch t.Class {
-	case parser.TokenString:
-		text := strings.ToLower(t.Text)
-		r.quotesSetter = r.quotesSetter || slices.ContainsFunc(setters, func(w string) bool {
-			return strings.Contains(text, w)
-		})
-
-	case parser.TokenWord, parser.TokenQuotedWord:
-		r.alters = r.alters || t.Text == "alter"
-		r.sets = r.sets || (r.alters && t.Text == "restart")
-		r.inSeqd = t.Text == "seqd" || (r.inSeqd && t.Text == "advance")
-
-	case parser.TokenOther:
-		r.alters = r.alters && t.Text != ";"
-		if t.Text == "(" {
-			isAdvance := r.word == "advance" && (r.inSeqd || len(r.db.FunctionsNamed(engine.InvalidOID, r.word)) == 0)
-			r.sets = r.sets || r.word == "setval" || isAdvance
-		}
-	}
 }
 
 func (r *reader) isConditional() bool { return r.conditional || r.branched }
