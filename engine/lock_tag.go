@@ -15,8 +15,8 @@ const (
 	LockSerializable LockClass = 7 // makes SERIALIZABLE transactions commit one at a time
 )
 
-// LockTag identifies a lockable resource other than the position of a sequence, like PostgreSQL's LOCKTAG. Class determines the
-// meaning of the other fields.
+// LockTag identifies a lockable resource other than the position of a sequence, like PostgreSQL's LOCKTAG. Class
+// determines the meaning of the other fields.
 type LockTag struct {
 	Class    LockClass
 	Database OID

@@ -132,33 +132,13 @@ func (s *state) lockOwnKeys(role engine.OID, mode engine.LockModes, try bool) (b
 }
 
 // lockAllKeys locks the keys of several sequences. If try is true, it returns false instead of waiting.
-//
 // Other statements take these locks in the order of the rows that they process, so no fixed order prevents a deadlock.
-// lockAllKeys therefore releases the locks that it has taken before it waits for one, and then starts again.
 func (s *state) lockAllKeys(sequences []engine.OID, mode engine.LockModes, try bool) (bool, error) {
-	held := s.locks.RowCount()
-
-	for next := 0; next < len(sequences); {
-		seq := sequences[next]
-		got, err := s.lockKeys(seq, mode, true /* try */)
-		if err != nil {
-			return false, err
-		}
-		if got {
-			next++
-			continue
-		}
-
-		s.locks.UnlockTo(held)
-		if try {
-			return false, nil
-		}
-
-		if _, err := s.lockKeys(seq, mode, false /* try */); err != nil {
-			return false, err
-		}
-		next = 0
+	locks := make([]engine.Lock, len(sequences))
+	for i, seq := range sequences {
+		locks[i] = engine.Lock{Tag: engine.TableTag(s.database, seq), Modes: mode}
 	}
 
-	return true, nil
+	unavailable, err := s.locks.TakeAll(locks, s.locks.RowCount(), try)
+	return unavailable == nil && err == nil, err
 }

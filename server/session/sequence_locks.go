@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/server/session/setguard"
 	"seqd/server/session/values"
 	"seqd/server/sql/query"
 	"seqd/server/sql/setvals"
@@ -14,32 +13,45 @@ import (
 // that have used it and locked a table (see values/holding.go), and a statement that can set a position waits for
 // ACCESS EXCLUSIVE locks on the tables that it reads.
 //
-// Invariant: a transaction acquires these locks in PostgreSQL's order, so that it deadlocks only where PostgreSQL would.
-// The sequences that it has already used come before a table, and those of the table's defaults after it.
+// A transaction acquires these locks in PostgreSQL's order: the sequences that it has already used come before a table,
+// and those of the table's defaults after it. Only a lock that it has taken in between, such as an advisory lock, can
+// therefore cause a deadlock that PostgreSQL lacks.
 
 // beginLocking must precede each lock on a table, a type or a sequence. It locks the sequences that the transaction has
-// used, except one. If try is true, it returns false instead of waiting. The same request also acquires the locks that
-// the statement will ask for next, if they are available. That list is modified.
-func (s *state) beginLocking(except engine.OID, try bool, next ...engine.Lock) (bool, error) {
+// used, except one. If try is true, it fails instead of waiting. The same request also acquires the locks that the
+// statement will ask for next, if they are available. That list is modified.
+func (s *state) beginLocking(except engine.OID, try bool, next ...engine.Lock) error {
 	s.tx.holdings.Locking = true
 	used := slices.DeleteFunc(s.tx.holdings.Unprotected(), func(oid engine.OID) bool { return oid == except })
 	if len(used) == 0 {
 		if len(next) < 2 {
-			return true, nil
+			return nil
 		}
-		err := s.locks.TakeEarly(next)
-		return err == nil, err
+		return s.locks.TakeEarly(next)
 	}
 
-	var all []engine.Lock
-	for _, oid := range used {
-		all = append(all, s.useLock(oid))
+	locks := make([]engine.Lock, len(used))
+	for i, oid := range used {
+		locks[i] = s.useLock(oid)
 	}
 
-	if err := s.locks.TakeEarly(append(all, next...)); err != nil {
-		return false, err
+	count := s.locks.RowCount()
+	if err := s.locks.TakeEarly(slices.Concat(locks, next)); err != nil {
+		return err
 	}
-	return s.caller().LockHoldings(used, try)
+
+	unavailable, err := s.locks.TakeAll(locks, count, try)
+	if unavailable != nil {
+		var seq *engine.Sequence
+		if seq, err = s.sequenceByOID(engine.OID(unavailable.Tag.Number)); err == nil {
+			err = errLockNotAvailable(seq.Name)
+		}
+	}
+	if err == nil {
+		s.caller().NoteLocked(used...)
+	}
+
+	return err
 }
 
 // useLock returns the lock that nextval takes on a sequence.
@@ -50,7 +62,7 @@ func (s *state) useLock(oid engine.OID) engine.Lock {
 // lockObject locks a shared table or a type. If try is true, it returns false instead of waiting.
 func (s *state) lockObject(oid engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	lock := engine.Lock{Tag: engine.TableTag(s.database, oid), Modes: mode}
-	if got, err := s.beginLocking(engine.InvalidOID, try, lock); !got {
+	if err := s.beginLocking(engine.InvalidOID, try, lock); err != nil {
 		return false, err
 	}
 	return s.locks.Take(lock.Tag, mode, try)
@@ -73,8 +85,7 @@ func (e evaluator) ExpectInsert(table engine.OID, sequences []query.ExpectedSequ
 		}
 	}
 
-	_, err := s.beginLocking(engine.InvalidOID, false /* try */, next...)
-	return err
+	return s.beginLocking(engine.InvalidOID, false /* try */, next...)
 }
 
 // callKind returns the kind of the call that allocates the default of a column.
@@ -87,10 +98,28 @@ func callKind(identity bool) values.Kind {
 
 // checkHoldings returns an error if the transaction must not write to a table that it has locked.
 func (s *state) checkHoldings(table engine.OID) error {
-	if !s.tx.holdings.IsOvertaken() || engine.IsTemporary(table) {
+	if !s.tx.holdings.HasAltered() || engine.IsTemporary(table) {
 		return nil
 	}
-	return s.caller().CheckMayWrite(setguard.SequencesOf(s.db(), table))
+	return s.caller().CheckMayWrite(table)
+}
+
+// checkHoldingsAtCommit repeats checkHoldings for the tables of a commit, which may be nil. A script may have committed
+// its ALTER SEQUENCE before the transaction's last write, and its setval afterward.
+func (s *state) checkHoldingsAtCommit(c *engine.Commit) error {
+	if !s.tx.holdings.HasAltered() || c == nil {
+		return nil
+	}
+	if err := s.backend.CatchUp(s.interrupt); err != nil {
+		return s.clientError(err)
+	}
+
+	for _, rows := range c.Rows {
+		if err := s.checkHoldings(rows.Table); err != nil && len(rows.Put) > 0 {
+			return err
+		}
+	}
+	return nil
 }
 
 // lockToAlter locks a sequence for DDL. Its results are those of values.Caller.Lock.
@@ -112,8 +141,8 @@ func (s *state) lockToAlter(
 
 // awaitUsers waits for the transactions that have locked the use of a sequence, and keeps others from doing so.
 func (s *state) awaitUsers(oid engine.OID, mode engine.LockModes) error {
-	// The weaker lock of nextval is omitted, because two transactions that hold it would deadlock here.
-	if _, err := s.beginLocking(oid, false /* try */); err != nil {
+	// The weaker lock of nextval comes last, because two transactions that hold it would deadlock here.
+	if err := s.beginLocking(oid, false /* try */); err != nil {
 		return err
 	}
 
@@ -123,8 +152,7 @@ func (s *state) awaitUsers(oid engine.OID, mode engine.LockModes) error {
 		return err
 	}
 
-	_, err := s.caller().LockHoldings(s.tx.holdings.Unprotected(), false /* try */)
-	return err
+	return s.beginLocking(engine.InvalidOID, false /* try */)
 }
 
 // LockReads implements query.Session.
@@ -144,7 +172,7 @@ func (e evaluator) LockReads(tables []engine.OID) error {
 		return nil
 	}
 
-	if _, err := s.beginLocking(engine.InvalidOID, false /* try */, slices.Clone(locks)...); err != nil {
+	if err := s.beginLocking(engine.InvalidOID, false /* try */, slices.Clone(locks)...); err != nil {
 		return err
 	}
 	for _, l := range locks {

@@ -93,10 +93,12 @@ func TestLockRequests(t *testing.T) {
 		"SELECT nextval('s'); UPDATE t SET v = 1":                    "s:RE+t:RE",
 		"UPDATE t SET v = nextval('s')":                              "t:RE s:RE",
 		"INSERT INTO t (v) SELECT v FROM t FOR SHARE":                "t:RE d:RE",
+		"INSERT INTO t (v) SELECT highest()":                         "t:RE d:RE",
+		"INSERT INTO t (v) SELECT 1 FROM pg_advisory_xact_lock(1)":   "t:RE d:RE",
 		"SET LOCAL ROLE joe; INSERT INTO i DEFAULT VALUES":           "i:RE+i_id_seq:RE",
 		"SET LOCAL ROLE joe; INSERT INTO t (v) SELECT 1 WHERE false": "t:RE",
 
-		"SELECT nextval('s'), nextval('d'); ALTER SEQUENCE s CACHE 1": "d:RE s:SRE",
+		"SELECT nextval('s'), nextval('d'); ALTER SEQUENCE s CACHE 1": "d:RE s:SRE s:RE",
 		"SELECT nextval('s'); SELECT setval('s', 5000)":               "s:RE",
 
 		"SELECT setval('d', max(id)) FROM t":                               "t:AS d:RE",

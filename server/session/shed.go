@@ -175,6 +175,9 @@ func (s *Session) releaseCatalogs() {
 	s.databaseSeenIn = nil
 	s.identity.DropCaches()
 	s.sequences.ReleaseCatalogs()
+	if s.tx != nil {
+		s.tx.holdings.ReleaseCatalogs()
+	}
 
 	for name, p := range s.prepared {
 		if p.plan == nil || (name == "" && p.droppable() && len(s.portals) == 0) {

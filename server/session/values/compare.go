@@ -99,6 +99,11 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 
 	now := result.At
 	h.Reveal(seq.OID, result.Epoch)
+	if claims && !repeats && result.Epoch != 0 {
+		if err := s.checkCauseOfConflict(r.entry, seq, result.Epoch); err != nil {
+			return err
+		}
+	}
 
 	switch {
 	case !claims:
@@ -122,6 +127,17 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 			q.From.LastValue, now.LastValue, to.LastValue).
 		WithHint("To take a block of IDs, call seqd.nextval_range. To continue after a value, call seqd.advance."))
 	return nil
+}
+
+// checkCauseOfConflict repeats CheckMaySet once this node knows the epoch of a conflict, because the swap may have
+// waited for the transaction that has started that epoch.
+func (s *Caller) checkCauseOfConflict(e *entry, seq *engine.Sequence, epoch uint64) error {
+	if e.handle.Epoch() < epoch {
+		if err := s.Backend.CatchUp(s.Interrupt); err != nil {
+			return s.clientError(err)
+		}
+	}
+	return s.CheckMaySet(seq)
 }
 
 // swap sets the position if it is still q.From, in memory or with a commit. Unless it fails or reports a conflict, the

@@ -2,6 +2,8 @@ package values
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"seqd/engine"
 	"seqd/engine/sequence"
@@ -31,8 +33,9 @@ type Holdings struct {
 	indexes map[engine.OID]int // Nil unless the list has several entries.
 	locked  int                // The entries before this index are locked.
 
-	overtaken *engine.Sequence // A sequence that may repeat a value of the transaction, or nil.
-	replaced  []replacement
+	// altered lists the indexes of the holdings whose sequence another transaction has altered or dropped before the
+	// lock. A later setval can still complete that transaction's repair, so they are judged before every write.
+	altered []int
 }
 
 // holding is what a transaction has received from one sequence.
@@ -40,21 +43,18 @@ type holding struct {
 	oid        engine.OID
 	handle     Handle
 	definition *engine.Sequence // As the transaction first saw it.
-	latest     receipt          // Zero if the transaction has no value yet.
-	earlier    []receipt        // Each precedes an alteration.
-	locked     bool
-	wasSet     bool // Another transaction has altered the sequence and set its position since a nextval.
+	// first and last are the catalogs of the first and of the latest use. They are nil after ReleaseCatalogs.
+	first, last *engine.Catalog
+
+	latest  receipt   // Zero if the transaction has no value yet.
+	earlier []receipt // Each precedes an alteration.
+	locked  bool
+	wasSet  bool // Another transaction has altered the sequence and set its position since a nextval.
 }
 
 type receipt struct {
 	engine.Receipt
 	allocated bool // A value comes from nextval, and not only from setval or currval.
-}
-
-// replacement is a holding whose sequence has been dropped or renamed, so that another one may have taken its place.
-type replacement struct {
-	holding int    // Index in Holdings.list.
-	index   uint64 // Log index of the change.
 }
 
 // find returns the holding of a sequence, or nil. The result is valid until the list grows. t may be nil.
@@ -91,6 +91,13 @@ func (t *Holdings) locksAtOnce() bool { return t != nil && t.Locking }
 func (t *Holdings) Clear() {
 	if t.list != nil {
 		*t = Holdings{}
+	}
+}
+
+// ReleaseCatalogs is like State.ReleaseCatalogs.
+func (t *Holdings) ReleaseCatalogs() {
+	for i := range t.list {
+		t.list[i].first, t.list[i].last = nil, nil
 	}
 }
 
@@ -133,7 +140,7 @@ func (s *Caller) holdingOf(e *entry) *holding {
 		t.indexes[e.oid] = len(t.list)
 	}
 
-	t.list = append(t.list, holding{oid: e.oid, handle: e.handle, definition: s.seenDefinition(e)})
+	t.list = append(t.list, holding{oid: e.oid, handle: e.handle, definition: s.seenDefinition(e), first: e.seen})
 	return &t.list[len(t.list)-1]
 }
 
@@ -154,11 +161,12 @@ func (s *Caller) hold(e *entry, epoch uint64, values sequence.Block, allocated b
 	switch {
 	case *r == (receipt{}):
 		r.Version = h.definition.Version
-	case r.Epoch != epoch && h.handle.Since(r.Receipt).Altered:
+	case (r.Epoch != epoch || h.last != e.seen) && h.handle.Since(r.Receipt).Altered:
 		h.earlier = append(h.earlier, *r)
 		*r = receipt{Receipt: engine.Receipt{Version: s.seenDefinition(e).Version}}
 	}
 
+	h.last = e.seen
 	r.Epoch = epoch
 	r.Values = sequence.Cover(r.Values, values)
 	r.allocated = r.allocated || allocated
@@ -199,7 +207,7 @@ func (s *Caller) holdLast(e *entry) error {
 }
 
 // holdPosition is called before a shared sequence is set to a position. The client may store IDs up to that position. A
-// blind setval compares nothing, so it would undo what another transaction has set since this one's nextval.
+// blind setval compares nothing, so only the lock keeps it from undoing what another transaction is about to set.
 func (s *Caller) holdPosition(e *entry, seq *engine.Sequence, to sequence.State, blind bool) error {
 	if s.View.Holdings == nil || s.private(e.oid) != nil {
 		return nil
@@ -208,11 +216,6 @@ func (s *Caller) holdPosition(e *entry, seq *engine.Sequence, to sequence.State,
 	h := s.View.Holdings.find(e.oid)
 	if s.View.Holdings.Locking || (blind && h != nil && h.hasAllocated()) {
 		if err := s.lockUse(e); err != nil {
-			return err
-		}
-	}
-	if blind {
-		if err := s.CheckMaySet(seq); err != nil {
 			return err
 		}
 	}
@@ -236,7 +239,7 @@ func (h *holding) hasAllocated() bool {
 // WillLock reports whether a call of the kind Plain or Identity would take a new lock in a locking transaction.
 func (s *Caller) WillLock(oid engine.OID, kind Kind) bool {
 	if h := s.View.Holdings.find(oid); h != nil {
-		return false // LockHoldings precedes the call.
+		return false // The lock on the table includes it.
 	}
 
 	e, err := s.entryFor(oid)
@@ -252,75 +255,68 @@ func (s *Caller) lockUse(e *entry) error {
 	if h.locked {
 		return nil
 	}
+	if err := s.Host.LockUse(e.oid); err != nil {
+		return err
+	}
 
-	_, err := s.lockHolding(h, false /* try */)
-	return err
+	s.noteLocked(h)
+	return nil
 }
 
-// LockHoldings locks some of the sequences that the transaction has used. It must precede each lock on a table, so
-// that the order is PostgreSQL's. If try is true, it returns false instead of waiting.
-func (s *Caller) LockHoldings(oids []engine.OID, try bool) (bool, error) {
+// NoteLocked must be called when the transaction has locked sequences that Holdings.Unprotected has returned.
+func (s *Caller) NoteLocked(oids ...engine.OID) {
 	for _, oid := range oids {
-		if got, err := s.lockHolding(s.View.Holdings.find(oid), try); !got {
-			return false, err
-		}
+		s.noteLocked(s.View.Holdings.find(oid))
 	}
-	return true, nil
 }
 
-// lockHolding locks a sequence, and judges what has happened to it without the lock. The verdict is final, because no
-// other transaction can alter the sequence from now on.
-func (s *Caller) lockHolding(h *holding, try bool) (bool, error) {
-	if got, err := s.Host.LockUse(h.oid, try); !got {
-		return false, err
-	}
-
+// noteLocked finds out what has happened to a sequence without the lock. No other transaction can alter it from now on.
+func (s *Caller) noteLocked(h *holding) {
 	h.locked = true
 	if h.latest == (receipt{}) {
-		return true, nil
+		return
 	}
 
 	t := s.View.Holdings
-	for r := range h.receipts {
-		o := h.handle.Since(r.Receipt)
-		h.wasSet = h.wasSet || (o.Set && r.allocated)
-		if o.Repeats {
-			t.overtaken = h.definition
-		}
-	}
+	o := h.judge()
+	h.wasSet = o.Set
 
-	then, now := h.definition, s.sequenceIn(s.Backend.Catalog(), h.oid)
-	switch {
-	case now == nil:
-		t.replaced = append(t.replaced, replacement{t.indexes[h.oid], h.handle.Epoch()}) // The DROP has set the epoch.
-	case now.Schema != then.Schema || now.Name != then.Name:
-		t.replaced = append(t.replaced, replacement{t.indexes[h.oid], now.Version})
+	altered := o.Altered || s.sequenceIn(s.Backend.Catalog(), h.oid) == nil
+	if i := t.indexes[h.oid]; altered && !slices.Contains(t.altered, i) {
+		t.altered = append(t.altered, i)
 	}
-
-	return true, nil
 }
 
-// IsOvertaken reports whether CheckMayWrite can fail.
-func (t *Holdings) IsOvertaken() bool { return t.overtaken != nil || len(t.replaced) > 0 }
+// judge returns what has happened since the receipts of a holding. Set counts only after a nextval.
+func (h *holding) judge() (all engine.Overtaking) {
+	for r := range h.receipts {
+		o := h.handle.Since(r.Receipt)
+		all.Altered = all.Altered || o.Altered
+		all.Set = all.Set || (o.Set && r.allocated)
+		all.Repeats = all.Repeats || o.Repeats
+	}
+	return all
+}
+
+// HasAltered reports whether CheckMayWrite can fail.
+func (t *Holdings) HasAltered() bool { return len(t.altered) > 0 }
 
 // CheckMayWrite returns an error if the transaction must not write rows to a table, because one of its values may be
-// returned again. The argument lists the sequences of the table's columns. All holdings must be locked.
-func (s *Caller) CheckMayWrite(columns []engine.OID) error {
+// returned again. All holdings must be locked, and this node must be up to date.
+func (s *Caller) CheckMayWrite(table engine.OID) error {
 	t := s.View.Holdings
-	if t.overtaken != nil {
-		return errOvertaken(t.overtaken, "The sequence may return a value again that this transaction holds.")
-	}
-
-	for _, x := range t.replaced {
-		h := &t.list[x.holding]
-		repeats := s.mayRepeat(s.namesake(h), h)
-		for _, oid := range columns {
-			seq := s.sequenceIn(s.Backend.Catalog(), oid)
-			repeats = repeats || (seq != nil && seq.Version >= x.index && s.mayRepeat(seq, h))
+	for _, i := range t.altered {
+		h := &t.list[i]
+		if h.judge().Repeats {
+			return errOvertaken(h.definition, "The sequence may return a value again that this transaction holds.")
 		}
 
-		if repeats {
-			return errOvertaken(h.definition, "Its replacement may return a value again that this transaction holds.")
+		for _, next := range append(s.columnSuccessors(h, table), s.namesake(h)) {
+			if s.mayRepeat(next, h) {
+				return errOvertaken(h.definition, fmt.Sprintf(
+					"Sequence \"%s\" has taken its place, and does not start after the values of this transaction.",
+					next.Name))
+			}
 		}
 	}
 
@@ -336,6 +332,48 @@ func (s *Caller) namesake(h *holding) *engine.Sequence {
 
 	seq, _ := db.Sequence(h.definition.Schema, h.definition.Name)
 	return seq
+}
+
+// columnSuccessors returns the committed sequences of the columns of a table that used the sequence of a holding. If
+// the table's earlier definition is unknown, it returns those of all columns.
+func (s *Caller) columnSuccessors(h *holding, table engine.OID) (list []*engine.Sequence) {
+	catalog := s.Backend.Catalog()
+	then := s.columnSequences(h.first, table)
+	for column, oids := range s.columnSequences(catalog, table) {
+		for _, oid := range oids {
+			if h.first == nil || (slices.Contains(then[column], h.oid) && !slices.Contains(then[column], oid)) {
+				list = append(list, s.sequenceIn(catalog, oid))
+			}
+		}
+	}
+
+	return list
+}
+
+// columnSequences returns the sequences that each column of a table owns or names in its default. The catalog may be nil.
+func (s *Caller) columnSequences(catalog *engine.Catalog, table engine.OID) map[int16][]engine.OID {
+	db := s.database(catalog)
+	if db == nil {
+		return nil
+	}
+	t, ok := db.TableByOID(table)
+	if !ok {
+		return nil
+	}
+
+	columns := map[int16][]engine.OID{}
+	for i := range t.Columns {
+		if d := t.Columns[i].Default; d != nil {
+			columns[int16(i+1)] = slices.Clone(d.Sequences)
+		}
+	}
+
+	db.OwnedSequences(table, func(seq *engine.Sequence) bool {
+		columns[seq.OwnedBy.Column] = append(columns[seq.OwnedBy.Column], seq.OID)
+		return true
+	})
+
+	return columns
 }
 
 // mayRepeat reports whether another sequence, which may be nil, can return a value of a holding, or may have done so.
@@ -359,19 +397,22 @@ func (s *Caller) mayRepeat(seq *engine.Sequence, h *holding) bool {
 }
 
 // CheckMaySet returns an error if the transaction must not alter or set a sequence, because it may have decided to do
-// so from a value that is outdated. If the transaction has called nextval on the sequence, it must have locked it.
+// so from a value that is outdated. Without the lock, the answer is only as new as this node.
 func (s *Caller) CheckMaySet(seq *engine.Sequence) error {
 	t := s.View.Holdings
 	if t == nil {
 		return nil
 	}
 
+	// Once the sequence is locked, any further alteration is the transaction's own.
 	h := t.find(seq.OID)
-	wasSet := h != nil && h.wasSet
-	for _, x := range t.replaced {
-		old := &t.list[x.holding]
-		next := s.namesake(old)
-		wasSet = wasSet || (next != nil && next.OID == seq.OID && old.oid != seq.OID && old.hasAllocated())
+	wasSet := h != nil && (h.wasSet || (!h.locked && h.judge().Set))
+
+	for _, i := range t.altered {
+		if old := &t.list[i]; old.oid != seq.OID && old.hasAllocated() {
+			next := s.namesake(old)
+			wasSet = wasSet || (next != nil && next.OID == seq.OID)
+		}
 	}
 
 	if wasSet {

@@ -140,7 +140,7 @@ type Locks interface {
 	LockName(schema engine.OID, name string) error
 	// LockSequence locks a sequence, after the transactions that have used it and locked a table have ended. It
 	// returns the sequence's exact position and its current definition, which may have changed during the wait. The
-	// lock is always exclusive; mode is only what pg_locks shows.
+	// lock is always exclusive, whatever the mode that pg_locks shows.
 	LockSequence(
 		name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes,
 	) (*engine.Sequence, engine.Position, error)

@@ -109,14 +109,22 @@ type ExpectedSequence struct {
 // maxExpectedByInsert limits the result of expectedByInsert.
 const maxExpectedByInsert = 16
 
-// expectedByInsert returns the sequences for Session.ExpectInsert. It returns none if the statement can wait for a row
-// before it uses them, because locking them early could then cause a deadlock.
+// expectedByInsert returns the sequences for Session.ExpectInsert. It returns none if the statement can wait for another
+// lock before it uses them, because locking them early could then cause a deadlock.
 func (a *analyzer) expectedByInsert() (list []ExpectedSequence) {
-	if len(a.modifications) != 1 || len(a.locks) > 0 {
+	if len(a.modifications) != 1 || len(a.locks) > 0 || a.callsAdvisoryLock {
 		return nil
 	}
 	m := a.modifications[0]
 	if m.verb != verbInsert || m.catalog != nil {
+		return nil
+	}
+
+	runsFirst := func(t engine.Trigger) bool {
+		return t.Type&(engine.TriggerBefore|engine.TriggerRow) == engine.TriggerBefore
+	}
+	mayWait := func(call *callExpr) bool { return call.user.fn.Volatility == 'v' }
+	if slices.ContainsFunc(m.guard.rel.t.Triggers, runsFirst) || slices.ContainsFunc(a.userCalls, mayWait) {
 		return nil
 	}
 
