@@ -63,6 +63,10 @@ var overtakers = [][]string{
 	{"CREATE SEQUENCE n", "DROP SEQUENCE s CASCADE; " + switchToN},
 	{"CREATE SEQUENCE n", "ALTER SEQUENCE s RENAME TO old; " + switchToN, "GRANT USAGE ON old TO PUBLIC"},
 	{"ALTER SEQUENCE s CACHE 1; CREATE SEQUENCE n; " + switchToN},
+	{`CREATE TABLE copy (id bigserial); INSERT INTO copy TABLE t; SELECT setval('copy_id_seq', max(id)) FROM t;
+		DROP TABLE t; DROP SEQUENCE s; ALTER TABLE copy RENAME TO t`},
+	{`ALTER TABLE t ADD wide bigserial; SELECT setval('t_wide_seq', max(id)) FROM t;
+		ALTER TABLE t DROP id; ALTER SEQUENCE s RENAME TO old; ALTER TABLE t RENAME wide TO id`},
 	{"ALTER SEQUENCE s RENAME TO old; ALTER TABLE t ADD other serial"},
 	{"ALTER SEQUENCE s RENAME TO old; CREATE SEQUENCE s START 5; ALTER TABLE t ALTER id SET DEFAULT nextval('s')"},
 }
@@ -199,6 +203,13 @@ var interleavings = map[string]string{
 		A& INSERT INTO t VALUES (6); COMMIT
 		B ALTER SEQUENCE s CACHE 5; COMMIT
 		A ?`,
+	"wait for the keys": `
+		A CREATE EXTENSION seqd_keys; ALTER SEQUENCE s OWNER TO joe; GRANT USAGE ON SCHEMA public TO joe
+		B SET ROLE joe; BEGIN; LOCK TABLE sequence_keys
+		A BEGIN; SELECT nextval('s')
+		A& ALTER SEQUENCE s INCREMENT 2; COMMIT
+		B ALTER SEQUENCE s CACHE 2; COMMIT
+		A ?`,
 	"second attempt under a savepoint": `
 		A CREATE SEQUENCE n
 		A BEGIN; ALTER SEQUENCE n CACHE 5; SAVEPOINT p; ALTER SEQUENCE s CACHE 5; ROLLBACK TO p
@@ -210,6 +221,8 @@ var interleavings = map[string]string{
 func TestRepairInterleavings(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
+
+	sqltest.Run(t, c.DSN(0), "CREATE ROLE joe")
 
 	for name, script := range interleavings {
 		t.Run(name, func(t *testing.T) {

@@ -194,6 +194,7 @@ func (s *Session) resetFastPath() {
 	}
 
 	s.tx.bare = false
+	s.tx.onlyFast = false
 	if f.portal != nil {
 		s.keepPortal(f.portal)
 		f.portal = nil

@@ -70,7 +70,7 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID, alters bool) error {
 		}
 
 		release()
-		s.locks.UnlockTo(held)
+		s.locks.GiveUp(held)
 		if err := s.awaitKeys(seq); err != nil {
 			return err
 		}

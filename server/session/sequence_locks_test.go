@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"seqd/engine"
 	"seqd/server/session"
 )
@@ -110,5 +112,21 @@ func TestLockRequests(t *testing.T) {
 		if got := b.take(); got != want {
 			t.Errorf("%s: got the requests %q, want %q", sql, got, want)
 		}
+	}
+
+	// The commit of a pipeline writes rows if it must run the query of a cursor, even after a fast-path statement.
+	c.exec("CREATE FUNCTION store() RETURNS int LANGUAGE sql AS 'INSERT INTO t VALUES (7) RETURNING id'")
+	c.must(messages{&pgproto3.Parse{Name: "next", Query: "SELECT nextval('s')"}, &pgproto3.Sync{}})
+	next := messages{&pgproto3.Bind{PreparedStatement: "next"}, &pgproto3.Execute{}, &pgproto3.Sync{}}
+	for range 3 {
+		c.must(next)
+	}
+
+	b.take()
+	c.must(append(messages{
+		&pgproto3.Parse{Query: "DECLARE held CURSOR WITH HOLD FOR SELECT store()"}, &pgproto3.Bind{}, &pgproto3.Execute{},
+	}, next...))
+	if got, want := b.take(), "s:RE+t:RE"; got != want {
+		t.Errorf("a cursor WITH HOLD: got the requests %q, want %q", got, want)
 	}
 }

@@ -311,7 +311,7 @@ func (s *Caller) CheckMayWrite(table engine.OID) error {
 			return errOvertaken(h.definition, "The sequence may return a value again that this transaction holds.")
 		}
 
-		for _, next := range append(s.columnSuccessors(h, table), s.namesake(h)) {
+		for _, next := range append(s.successorsIn(table, h), s.namesake(h)) {
 			if s.mayRepeat(next, h) {
 				return errOvertaken(h.definition, fmt.Sprintf(
 					"Sequence \"%s\" has taken its place, and does not start after the values of this transaction.",
@@ -334,25 +334,11 @@ func (s *Caller) namesake(h *holding) *engine.Sequence {
 	return seq
 }
 
-// columnSuccessors returns the committed sequences of the columns of a table that used the sequence of a holding. If
-// the table's earlier definition is unknown, it returns those of all columns.
-func (s *Caller) columnSuccessors(h *holding, table engine.OID) (list []*engine.Sequence) {
-	catalog := s.Backend.Catalog()
-	then := s.columnSequences(h.first, table)
-	for column, oids := range s.columnSequences(catalog, table) {
-		for _, oid := range oids {
-			if h.first == nil || (slices.Contains(then[column], h.oid) && !slices.Contains(then[column], oid)) {
-				list = append(list, s.sequenceIn(catalog, oid))
-			}
-		}
-	}
-
-	return list
-}
-
-// columnSequences returns the sequences that each column of a table owns or names in its default. The catalog may be nil.
-func (s *Caller) columnSequences(catalog *engine.Catalog, table engine.OID) map[int16][]engine.OID {
-	db := s.database(catalog)
+// successorsIn returns the committed sequences that a table has gained, if it has stopped using the sequence of a
+// holding. A migration may also have replaced the table by one with the same name. If the table's earlier definition
+// is unknown, all of its sequences count.
+func (s *Caller) successorsIn(table engine.OID, h *holding) (list []*engine.Sequence) {
+	db := s.database(s.Backend.Catalog())
 	if db == nil {
 		return nil
 	}
@@ -361,19 +347,46 @@ func (s *Caller) columnSequences(catalog *engine.Catalog, table engine.OID) map[
 		return nil
 	}
 
-	columns := map[int16][]engine.OID{}
-	for i := range t.Columns {
-		if d := t.Columns[i].Default; d != nil {
-			columns[int16(i+1)] = slices.Clone(d.Sequences)
+	var before []engine.OID
+	if old := s.database(h.first); old != nil {
+		was, ok := old.TableByOID(table)
+		if !ok {
+			r, _ := old.Relation(t.Schema, t.Name)
+			was, ok = r.(*engine.Table)
+		}
+		if ok {
+			before = defaultSequences(old, was)
+		}
+		if !slices.Contains(before, h.oid) {
+			return nil
 		}
 	}
 
-	db.OwnedSequences(table, func(seq *engine.Sequence) bool {
-		columns[seq.OwnedBy.Column] = append(columns[seq.OwnedBy.Column], seq.OID)
+	now := defaultSequences(db, t)
+	for _, oid := range now {
+		if seq, ok := db.SequenceByOID(oid); ok && !slices.Contains(before, oid) && !slices.Contains(now, h.oid) {
+			list = append(list, seq)
+		}
+	}
+	return list
+}
+
+// defaultSequences returns the sequences of a table's defaults and identity columns.
+func defaultSequences(db *engine.Database, t *engine.Table) (list []engine.OID) {
+	for i := range t.Columns {
+		if c := &t.Columns[i]; !c.Dropped && c.Default != nil {
+			list = append(list, c.Default.Sequences...)
+		}
+	}
+
+	db.OwnedSequences(t.OID, func(seq *engine.Sequence) bool {
+		if seq.OwnedBy.Identity {
+			list = append(list, seq.OID)
+		}
 		return true
 	})
 
-	return columns
+	return list
 }
 
 // mayRepeat reports whether another sequence, which may be nil, can return a value of a holding, or may have done so.

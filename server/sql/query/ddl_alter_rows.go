@@ -399,10 +399,10 @@ func (a *alteration) all() error {
 		}
 	}
 
-	if !a.rewrite && !a.moved {
+	if !a.rewrite {
 		return nil
 	}
-	if err := a.convertSnapshot(from, to); err != nil || !a.rewrite {
+	if err := a.convertSnapshot(from, to); err != nil {
 		return err
 	}
 

@@ -69,9 +69,9 @@ func (f *Finder) InBody(m *meter.Meter, text string) Code {
 func (f *Finder) search(m *meter.Meter, text string) (Code, error) {
 	s := search{db: f.DB, visited: map[callee]bool{}, bodies: []body{{text: text}}}
 	for i := 0; i < len(s.bodies); i++ {
+		s.setter.beginBody()
 		r := reader{search: &s, conditional: s.bodies[i].conditional}
 		err := parser.Scan(m, s.bodies[i].text, parser.Strings{}, r.read)
-		s.sets = s.sets || r.setter.result()
 		if r.executes && r.quoted != nil {
 			r.own = append(r.own, *r.quoted)
 		}
@@ -86,7 +86,7 @@ func (f *Finder) search(m *meter.Meter, text string) (Code, error) {
 		}
 	}
 
-	return Code{Calls: s.calls, SetsPosition: s.sets}, nil
+	return Code{Calls: s.calls, SetsPosition: s.setter.result()}, nil
 }
 
 // search is the state of Finder.search.
@@ -95,7 +95,7 @@ type search struct {
 	visited map[callee]bool // The functions whose bodies are listed.
 	bodies  []body
 	calls   []Call
-	sets    bool // See Code.SetsPosition.
+	setter  setterReader
 }
 
 // callee and body are a function's name and its text. If the call of the function is conditional, so are its own calls.

@@ -21,7 +21,6 @@ type reader struct {
 	conditional bool // The call of the body is conditional.
 	branched    bool // The code can branch between the latest nextval, or its start, and the current token.
 	returning   bool // The current statement is RETURN.
-	setter      setterReader
 
 	// quoted stands for the strings that contain "setval". It counts as a call if the body has EXECUTE.
 	quoted   *Call

@@ -8,7 +8,8 @@ import (
 	"seqd/server/sql/parser"
 )
 
-// setterReader decides Code.SetsPosition from the tokens of one body.
+// setterReader decides Code.SetsPosition from the tokens of all bodies, because one function can build the SQL that
+// another executes.
 type setterReader struct {
 	previous [3]string // The latest tokens, newest first. A string is recorded as "'".
 	isDDL    bool      // The current statement has the word CREATE or ALTER.
@@ -21,7 +22,9 @@ type setterReader struct {
 // positionOptions lists the options of a sequence that determine its position.
 var positionOptions = []string{"restart", "start", "minvalue"}
 
-var settingWord = regexp.MustCompile(`(?i)\b(setval|advance|restart|start|minvalue)\b`)
+var settingWord = regexp.MustCompile(`(?i)\b(setval|advance|restart|start|minvalue|alter\s+sequence)\b`)
+
+func (r *setterReader) beginBody() { r.previous, r.isDDL = [3]string{}, false }
 
 func (r *setterReader) result() bool { return r.sets || (r.executes && r.quotes) }
 
