@@ -147,8 +147,8 @@ func adaptRows(was, now adaptedRows) (*engine.Rows, bool) {
 }
 
 // updatedToNull reports whether some superseded rows have later versions, and all of those are NULL after the first n
-// columns. An UPDATE keeps the values that it does not assign, so the new columns are then taken to have had no default.
-// Only a default that was dropped, and then overwritten with NULL in every row, looks the same.
+// columns. An UPDATE keeps the values that it does not assign, so the new columns are then taken to have had no
+// default. Only a default that was dropped, and then overwritten with NULL in every row, looks the same.
 func updatedToNull(superseded, later []engine.Row, n int) (found bool) {
 	ids := make(map[uint64]bool, len(superseded))
 	for _, row := range superseded {

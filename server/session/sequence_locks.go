@@ -14,8 +14,8 @@ import (
 // ACCESS EXCLUSIVE locks on the tables that it reads.
 //
 // A transaction acquires these locks in PostgreSQL's order: the sequences that it has already used come before a table,
-// and those of the table's defaults after it. The order still differs for an advisory lock that it has taken in between,
-// and for a lock on a position that cannot be released early (see releaseLocksSince).
+// and those of the table's defaults after it. The order still differs for an advisory lock that it has taken in
+// between, and for a lock on a position that cannot be released early (see releaseLocksSince).
 
 // beginLocking must precede each lock on a table, a type or a sequence. It locks the sequences that the transaction has
 // used, except one. If try is true, it fails instead of waiting. The same request also acquires the locks that the

@@ -20,12 +20,14 @@ import (
 //   - It cannot write rows if the sequence may return one of its values a second time.
 //   - It cannot alter or set the sequence if the other transaction has set the position.
 //
-// Invariant: before a transaction writes a permanent row, it has locked and judged each shared sequence that it has used.
+// Invariant: before a transaction writes a permanent row, it has locked and judged each shared sequence that it has
+// used.
 
 // Holdings lists the shared sequences that a transaction has used. The zero value is ready to use, and must not be
 // copied afterward.
 type Holdings struct {
-	// Locking must be set before the transaction first locks a table. From then on, it locks each sequence that it uses.
+	// Locking must be set before the transaction first locks a table. From then on, it locks each sequence that it
+	// uses.
 	Locking bool
 
 	list    []holding          // In the order of first use.

@@ -109,8 +109,8 @@ type ExpectedSequence struct {
 // maxExpectedByInsert limits the result of expectedByInsert.
 const maxExpectedByInsert = 16
 
-// expectedByInsert returns the sequences for Session.ExpectInsert. It returns none if the statement can wait for another
-// lock before it uses them, because locking them early could then cause a deadlock.
+// expectedByInsert returns the sequences for Session.ExpectInsert. It returns none if the statement can wait for
+// another lock before it uses them, because locking them early could then cause a deadlock.
 func (a *analyzer) expectedByInsert() (list []ExpectedSequence) {
 	if len(a.modifications) != 1 || len(a.locks) > 0 || a.callsAdvisoryLock {
 		return nil
