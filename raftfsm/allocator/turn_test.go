@@ -442,3 +442,30 @@ func TestCycleWithLaterTurnEndsAtOnce(t *testing.T) {
 		})
 	})
 }
+
+// TestAwaitUnlockFollowsQueuedLock checks a request that ErrBlocked has rejected because a lock waits for a turn. If
+// AwaitUnlock returned at once, its node would repeat both requests until the turn ended.
+func TestAwaitUnlockFollowsQueuedLock(t *testing.T) {
+	const holder, locker, other = 1, 2, 3
+	for _, owner := range []uint64{holder, other} {
+		afterFirstValue(t, func(t *testing.T, l *fakeLog, s *Sequence) {
+			takeTurn(t, s, holder, engine.TurnRead)
+			wantDuration(t, 0, func() { must.OK(t, l.a.AwaitUnlock(t.Context(), other, s.id)) })
+
+			later(func() error {
+				_, err := l.a.Lock(t.Context(), locker, s.id)
+				return err
+			})
+			free, _ := later(func() error { return l.a.AwaitUnlock(t.Context(), owner, s.id) })
+			if kept := hasTurn(s, holder); *free || kept != (owner == other) {
+				t.Errorf("session %d: the wait has ended: %t; the turn continues: %t", owner, *free, kept)
+			}
+
+			time.Sleep(2 * someTurn)
+			l.a.Unlock(locker)
+			if synctest.Wait(); !*free {
+				t.Errorf("session %d still waits", owner)
+			}
+		})
+	}
+}
