@@ -52,6 +52,7 @@ type fact struct {
 	kind     factKind
 	key      string
 	lo, hi   int64
+	limit    int64  // The last position of the sequence, at which a skip stops; 0 if it is unknown.
 	request  string // The request ID, if any.
 	secret   string // The secret that explains a shuffled value.
 	undoneAt int    // The time of the rollback that undid the fact, or 0.
@@ -239,7 +240,7 @@ func (c counter) skips() violation {
 		if last == nil {
 			continue
 		}
-		if b := c.below(last.hi+f.hi, last, f, c.moves); b != nil {
+		if b := c.below(min(last.hi+f.hi, cmp.Or(f.limit, math.MaxInt64)), last, f, c.moves); b != nil {
 			return broken("skipped value"+place(f, b), "%v skipped %d positions after %d, but %v got %d",
 				f, f.hi, last.hi, b, b.lo)
 		}

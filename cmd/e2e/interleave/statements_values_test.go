@@ -135,8 +135,16 @@ func advanceShuffled(g *builder) {
 func resume(g *builder, function string, skip int64) {
 	o := g.o
 	g.add(fmt.Sprintf("SELECT seqd.%s('%s', skip => %d)", function, g.name, skip), func(e *effect) {
+		end := "max"
+		if o.family == descending {
+			end = "min"
+		}
+		text, _ := e.certain(o, end)
+		limit, _ := strconv.ParseInt(text, 10, 64)
+		limit = o.signed(limit)
+
 		if missing, known := e.certain(o, "missing"); function == "resume" && skip > 0 && known && missing != "keys" {
-			e.pending(o, fact{kind: skipped, hi: skip})
+			e.pending(o, fact{kind: skipped, hi: skip, limit: limit})
 		}
 
 		e.set(o, "missing", anything)
@@ -144,7 +152,7 @@ func resume(g *builder, function string, skip int64) {
 			return
 		}
 
-		e.pending(o, fact{kind: skipped, key: allKeys, hi: skip})
+		e.pending(o, fact{kind: skipped, key: allKeys, hi: skip, limit: limit})
 		start, _ := e.certain(o, "start")
 		increment, _ := e.certain(o, "increment")
 		f := e.pending(o, fact{kind: offset, key: allKeys, lo: skip, hi: o.beforeOffset(start, increment, skip)})
