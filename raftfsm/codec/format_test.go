@@ -29,6 +29,16 @@ func TestEntryVersions(t *testing.T) {
 	}
 }
 
+// TestFitKeepsToTheFormat checks that a RESTART followed by nextval can commit before the cluster has switched formats.
+func TestFitKeepsToTheFormat(t *testing.T) {
+	commit := goldenEntries()["allocated"].Command.(*engine.Commit)
+	for _, format := range []uint64{engine.BaseFormat, engine.ComparisonFormat} {
+		if got := (&Entry{Command: Fit(commit, format)}).NeededFormat(); got != format {
+			t.Errorf("a commit for format %d needs format %d", format, got)
+		}
+	}
+}
+
 func TestPackedEntryKeepsItsVersion(t *testing.T) {
 	items := slices.Repeat([]engine.ReleaseItem{{Epoch: 9}}, minPackSize)
 	for want, c := range map[byte]engine.Command{
