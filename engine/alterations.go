@@ -88,9 +88,9 @@ func turnsBack(old, next sequence.Params) bool {
 }
 
 // PositionSet records a setval. It is an alteration only if its transaction has locked the sequence.
-func (h *Alterations) PositionSet(index uint64, c *SetVal, to sequence.State) {
+func (h *Alterations) PositionSet(index uint64, to sequence.State, locked bool) {
 	h.start = to
-	if c.Locked {
+	if locked {
 		h.add(alteration{index: index, set: true})
 	}
 	if n := len(h.list); n > 0 {
@@ -112,7 +112,7 @@ func (h *Alterations) Missed(old, now *Sequence, oldEpoch uint64, at Position) {
 		h.add(alteration{index: max(now.Version, at.Epoch), set: at.Epoch != oldEpoch, renames: at.Epoch == oldEpoch})
 	}
 	if at.Epoch != oldEpoch {
-		h.PositionSet(at.Epoch, &SetVal{}, at.State)
+		h.PositionSet(at.Epoch, at.State, false /* locked */)
 	}
 	h.Reserved(anyValue)
 }

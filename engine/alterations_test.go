@@ -49,7 +49,7 @@ func (s *alteredSequence) restart(at int64) {
 
 func (s *alteredSequence) setval(to int64, locked bool) {
 	s.index++
-	s.PositionSet(s.index, &SetVal{Locked: locked}, sequence.State{LastValue: to, IsCalled: true})
+	s.PositionSet(s.index, sequence.State{LastValue: to, IsCalled: true}, locked)
 }
 
 func (s *alteredSequence) reserve(first, last int64) {

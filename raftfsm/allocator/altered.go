@@ -45,7 +45,7 @@ func (s *Sequence) noteEffect(index uint64, c engine.Command, put *engine.PutSeq
 	case put != nil && (isReset || e.Kind == engine.EffectChanged) && put.Alters(s.def, e):
 		s.keepPast().alterations.Altered(index, s.def, put, e)
 	case set != nil && isReset && (set.Locked || s.past != nil):
-		s.keepPast().alterations.PositionSet(index, set, e.State)
+		s.keepPast().alterations.PositionSet(index, e.State, set.Locked)
 	case e.Kind == engine.EffectReserved && s.past != nil:
 		s.past.alterations.Reserved(e.Block)
 	}

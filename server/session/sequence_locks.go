@@ -115,7 +115,10 @@ func (s *state) checkHoldingsAtCommit(c *engine.Commit) error {
 	}
 
 	for _, rows := range c.Rows {
-		if err := s.checkHoldings(rows.Table); err != nil && len(rows.Put) > 0 {
+		if len(rows.Put) == 0 {
+			continue
+		}
+		if err := s.checkHoldings(rows.Table); err != nil {
 			return err
 		}
 	}

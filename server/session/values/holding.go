@@ -245,10 +245,7 @@ func (s *Caller) WillLock(oid engine.OID, kind Kind) bool {
 	}
 
 	e, err := s.entryFor(oid)
-	if err != nil || s.private(oid) != nil {
-		return false
-	}
-	return kind == Identity || s.checkPrivilege(e, mayAllocate) == nil
+	return err == nil && s.usesShared(e, kind)
 }
 
 // lockUse locks a shared sequence that the statement is about to use.
