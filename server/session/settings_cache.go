@@ -25,6 +25,7 @@ type settingsCache struct {
 	readOnly           bool
 	isolation          isolation
 	restoringDump      bool // The session is restoring a dump. See package dump.
+	skipsUnsupported   bool // restoringDump is true, and seqd.skip_unsupported is on.
 	logged             stmtlog.Rules
 	// fastPathOK is true if no setting requires work for each statement. See fastPathAllowed.
 	fastPathOK bool
@@ -68,9 +69,11 @@ func (s *state) readSettings() {
 	literals := s.stringLiterals(encoding)
 	style := s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
+	skip, _ := s.settings.Get("seqd.skip_unsupported")
+	skipsUnsupported := restoringDump && skip == "on"
 	old := s.settingsCache
-	if literals != old.strings ||
-		(old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
+	sameMode := restoringDump == old.restoringDump && skipsUnsupported == old.skipsUnsupported
+	if literals != old.strings || (old.style != nil && (!sameMode || !sameConstants(style, old.style))) {
 		s.session.clearTextCaches()
 	}
 
@@ -91,6 +94,7 @@ func (s *state) readSettings() {
 		readOnly:           s.transactionSetting("transaction_read_only") == "on",
 		isolation:          isolations[s.transactionSetting("transaction_isolation")],
 		restoringDump:      restoringDump,
+		skipsUnsupported:   skipsUnsupported,
 		searchPath:         path,
 		resolution:         s.identity.ResolutionKey(),
 		style:              style,

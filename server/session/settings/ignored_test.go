@@ -18,6 +18,7 @@ var classes = map[string]string{
 		plpgsql.check_asserts plpgsql.extra_errors plpgsql.extra_warnings plpgsql.print_strict_params
 		plpgsql.variable_conflict
 		restrict_nonsystem_relation_kind role search_path seed seqd.max_staleness seqd.max_values_per_second seqd.postgresql_version
+		seqd.skip_unsupported
 		session_authorization session_replication_role standard_conforming_strings statement_timeout
 		tcp_keepalives_count tcp_keepalives_idle tcp_keepalives_interval tcp_user_timeout timezone
 		transaction_deferrable transaction_isolation transaction_read_only transaction_timeout`,

@@ -214,6 +214,9 @@ var seqdParameters = []parameter{
 		Description: "Shows whether the cluster is on hold after a restore or a recovery."},
 	{Name: "seqd.restored", Default: "off", kind: boolean, context: internal,
 		Description: "Shows whether a restore or a recovery may be unfinished."},
+	{Name: "seqd.skip_unsupported", Default: "off", kind: boolean, context: user,
+		Description: "Lets the load of a dump skip or change what seqd does not support.",
+		extra:       "The copy can then lack rows and constraints, and give other results. Its sequences are complete."},
 	{Name: "seqd.version", Default: "unknown", context: internal,
 		Description: "Shows the seqd version and the commit that it was built from."},
 }

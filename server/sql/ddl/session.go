@@ -169,6 +169,9 @@ type Notices interface {
 	ClientError(err error) *sqlstate.Error
 	// RestoringDump reports whether the session is restoring a dump.
 	RestoringDump() bool
+	// UnlessSkipping returns nil if the session is restoring a dump with seqd.skip_unsupported. Otherwise it returns
+	// err, whose hint names that setting if the script is a dump.
+	UnlessSkipping(err error) error
 	// DumpedRanges returns nil unless the session is loading the output of pg_dump. For each sequence that the dump
 	// could not create because it exists, the map says whether the dump has the same MINVALUE and MAXVALUE.
 	DumpedRanges() map[engine.OID]bool
