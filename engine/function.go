@@ -126,11 +126,9 @@ func (f *Function) InputTypes() (list []OID) {
 	return list
 }
 
-const duplicateFunction sqlstate.Code = "42723"
-
 // ErrFunctionExists returns the error for a duplicate function.
 func ErrFunctionExists(name string) *sqlstate.Error {
-	return sqlstate.Errorf(duplicateFunction, "function \"%s\" already exists with same argument types", name)
+	return sqlstate.Errorf(sqlstate.DuplicateFunction, "function \"%s\" already exists with same argument types", name)
 }
 
 // FunctionByOID returns the user-defined function or procedure with the given OID.

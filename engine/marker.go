@@ -45,6 +45,11 @@ const (
 
 	columnDoubts  = -17 // The text is what seqd advance doubts about it, or about a table (doubts.go).
 	columnAltered = -18 // It was altered in a hold before it was advanced (hold.go). The text is constant.
+
+	// These markers protect what a load has left unfinished. A release that ignores them behaves as it always has.
+
+	columnUnpositioned = -19 // On a sequence: a dump has not set its position. The text is an Unpositioned.
+	columnRowSecurity  = -20 // On a table: a load could not set up its row security. The text is a RowSecurity.
 )
 
 // HasMarker reports whether the database contains the given marker, regardless of its text.

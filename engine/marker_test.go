@@ -20,6 +20,8 @@ func TestMarkersKeepTheirStoredForm(t *testing.T) {
 	s.must(tx.SetIDOffset(seq, 1000))
 	s.must(tx.SetDoubts(seq, "no-ids"))
 	s.must(tx.SetKeptKeys(seq, DumpedKeys{Suspended: true}))
+	s.must(tx.SetUnpositioned(seq, Unpositioned{Loader: Loader{PID: 7, Start: 8}, Suspended: true}))
+	s.must(tx.SetRowSecurity(seq, RowSecurityEnabled|RowSecurityForced))
 
 	written := func(column int32) *Comment {
 		marker, _ := tx.Get(CommentKey(ClassRelation, seq, column)).(*Comment)
@@ -51,6 +53,8 @@ func TestMarkersKeepTheirStoredForm(t *testing.T) {
 		{written(columnKeptKeys), ClassRelation, -16, "keys=suspended"},
 		{written(columnDoubts), ClassRelation, -17, "no-ids"},
 		{alteredMarker(1), ClassRelation, -18, "altered"},
+		{written(columnUnpositioned), ClassRelation, -19, "true 7 8 5"},
+		{written(columnRowSecurity), ClassRelation, -20, "3"},
 	} {
 		if c.marker == nil {
 			t.Errorf("marker %d was not written", c.column)
@@ -79,7 +83,7 @@ func TestMarkersHaveDistinctNumbers(t *testing.T) {
 		names[number] = name
 	}
 
-	if len(names) != 18 {
-		t.Errorf("marker.go has %d numbers, want 18; add a new marker to TestMarkersKeepTheirStoredForm", len(names))
+	if len(names) != 20 {
+		t.Errorf("marker.go has %d numbers, want 20; add a new marker to TestMarkersKeepTheirStoredForm", len(names))
 	}
 }

@@ -18,14 +18,17 @@ type Missing struct {
 }
 
 // Missing decides whether a sequence of db may serve. Every check and every view must ask this function. It does not
-// allocate memory unless the sequence is suspended or has kept keys.
+// allocate memory unless the sequence is suspended, is being loaded or has kept keys.
 //
 // The argument set holds the keys of the sequence. A caller may pass nil if it ignores Missing.Keys, or if it is
 // about to submit a call with a key, because Store.Apply rejects that call if the set is suspended.
 func (c *Catalog) Missing(db *Database, seq *Sequence, set *counters.Set) Missing {
 	var m Missing
-	if db.heldBy(c.holdID(), seq.OID) {
+	switch u, _ := db.Unpositioned(seq.OID); {
+	case db.heldBy(c.holdID(), seq.OID):
 		m.Position = Held
+	case u.Suspended:
+		m.Position = PositionNotLoaded
 	}
 
 	marked := db.MarkedCause(seq)

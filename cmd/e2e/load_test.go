@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // sequencesOf is a psql script that prints everything about the sequences of a database.
@@ -33,6 +34,7 @@ func TestLoad(t *testing.T) {
 	restore := pgserver.Program(t, "pg_restore")
 	all := pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
+	skipByDefault(t, seqd)
 
 	silent := func(out string) {
 		t.Helper()
@@ -118,7 +120,13 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestSkipOnlyInDumpMode checks that an unsupported statement is skipped only in dump mode.
+// skipByDefault turns seqd.skip_unsupported on for the later sessions of the role postgres.
+func skipByDefault(t *testing.T, addr string) {
+	t.Helper()
+	sqltest.Run(t, "postgres://postgres@"+addr+"/postgres", "ALTER ROLE postgres SET seqd.skip_unsupported = on")
+}
+
+// TestSkipOnlyInDumpMode checks that an unsupported statement is skipped only in dump mode, and only on request.
 func TestSkipOnlyInDumpMode(t *testing.T) {
 	t.Parallel()
 
@@ -126,9 +134,10 @@ func TestSkipOnlyInDumpMode(t *testing.T) {
 	_, seqd := ownServers(t)
 	const create = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int);\n"
 
-	out := clientRunAs(t, seqd, "postgres", create+"SET check_function_bodies = off;\n"+create+create,
+	out := clientRunAs(t, seqd, "postgres", "SET seqd.skip_unsupported = on;\n"+create+
+		"SET check_function_bodies = off;\n"+create+create+"RESET seqd.skip_unsupported;\n"+create,
 		psql, "-X", "-d", "postgres")
-	if !strings.Contains(out, "ERROR:  seqd does not support CREATE AGGREGATE") ||
+	if strings.Count(out, "ERROR:  seqd does not support CREATE AGGREGATE") != 2 || strings.Count(out, "PGOPTIONS") != 1 ||
 		strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
 		t.Error(out)
 	}

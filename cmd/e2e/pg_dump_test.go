@@ -194,6 +194,7 @@ func TestForeignDump(t *testing.T) {
 		t.Errorf("loading the roles and settings: want exactly one error, got: %s", out)
 	}
 
+	skipByDefault(t, seqd)
 	text := clientRun(t, pg, dump, "postgres")
 	out = clientRunAs(t, seqd, "postgres", text, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres")
 	if strings.Contains(out, "ERROR") {

@@ -73,6 +73,7 @@ const (
 	DuplicateCursor                Code = "42P03"
 	DuplicateDatabase              Code = "42P04"
 	DuplicatePreparedStatement     Code = "42P05"
+	DuplicateFunction              Code = "42723"
 	DuplicateSchema                Code = "42P06"
 	DuplicateTable                 Code = "42P07"
 	DuplicateAlias                 Code = "42712"

@@ -112,14 +112,16 @@ func (s *Session) checkCommitted(tables map[engine.OID]query.Seen) error {
 }
 
 // withIndexPath returns the function of a call, with a search path if it computes an index key and the session has
-// none to offer. That is the case if imposesIndexPath says so, and in a dump, which clears the search path.
+// none to offer. That is the case if imposesIndexPath says so, and in a dump, which clears the search path. The rows
+// of a dump need a path for their generated columns and checks too, unless the load may skip those.
 func (s *Session) withIndexPath(c *spi.Call) *engine.Function {
 	fn := c.Function
-	if !c.IndexKey ||
+	forRow := c.Trigger == nil && s.restoringDump() && !s.skipsUnsupported() && s.restorer().LoadsWholeRows()
+	if (!c.IndexKey && !forRow) ||
 		slices.ContainsFunc(fn.Settings, func(p engine.Parameter) bool { return p.Name == "search_path" }) {
 		return fn
 	}
-	if path := s.cachedSettings().searchPath; !s.imposesIndexPath() &&
+	if path := s.cachedSettings().searchPath; !(c.IndexKey && s.imposesIndexPath()) &&
 		!(s.restoringDump() && (path == "" || path == `""`)) {
 		return fn
 	}

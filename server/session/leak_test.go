@@ -194,7 +194,7 @@ func measureSession(t *testing.T, run func(budgeted)) (uncharged, charged, grown
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer s.close()
+		defer s.close(true)
 		run(budgeted{s, t, c})
 	}
 

@@ -9,6 +9,9 @@ import (
 	"seqd/server/session/capacity"
 )
 
+// skipping starts a load that skips what seqd cannot store.
+const skipping = "set seqd.skip_unsupported = on; set check_function_bodies = off; "
+
 // TestPartialImportCannotSetSequence checks that after an import that only partly fits in table memory, a sequence
 // cannot be set from the table's largest key, which would cause duplicates.
 func TestPartialImportCannotSetSequence(t *testing.T) {
@@ -30,8 +33,8 @@ func TestPartialImportCannotSetSequence(t *testing.T) {
 			{reset, "SELECT 1"},
 		},
 		"a load that leaves out": {
-			{"set check_function_bodies = off; " + rows("1"), "INSERT"},
-			{"set check_function_bodies = off; begin; " + rows("11") + "; " + rows("21") + "; commit", "COMMIT"},
+			{skipping + "" + rows("1"), "INSERT"},
+			{skipping + "begin; " + rows("11") + "; " + rows("21") + "; commit", "COMMIT"},
 			{reset, marked},
 		},
 		"a transaction": {

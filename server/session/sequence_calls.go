@@ -130,6 +130,8 @@ func (c *sequenceCalls) SetVal(oid engine.OID, value int64, isCalled bool) (int6
 		if err := s.finishSet(oid); err != nil || !s.loadsPosition() {
 			return err
 		}
+
+		s.partialTables().Positioned(oid)
 		return s.loadState().keys.PositionLoaded(s.loader(), oid)
 	})
 }

@@ -99,8 +99,10 @@
 //   - Transaction IDs increase across nodes and restarts: a new ID is higher than every ID that pg_current_xact_id
 //     returned to a transaction that has committed a change. In a cluster, a transaction gets its ID when it first asks
 //     for it. The ID modulo the number of nodes identifies its node.
-//   - A dump cannot express the cause of suspension definition_differs, so it shows such a sequence as exhausted.
-//   - Dump mode tolerates only errors caused by an unsupported feature, seqd's sort order, pg_dump's empty search_path,
-//     or something that the load has skipped or not yet reached. Any other violated constraint, missing table or
-//     failing trigger is an error.
+//   - A dump cannot express the causes of suspension definition_differs and position_not_loaded, so it shows such a
+//     sequence as exhausted.
+//   - With seqd.skip_unsupported, dump mode tolerates only errors caused by an unsupported feature, seqd's sort order,
+//     pg_dump's empty search_path, or something that the load has skipped or not yet reached. Any other violated
+//     constraint, missing table or failing trigger is an error. Without the setting, it still loads the rows of pg_dump
+//     if the function of a check or a generated column needs a search path, or if a check reads rows that come later.
 package sql

@@ -170,6 +170,10 @@ func checkPrivileges(s Names, src *relation, copied []string, from bool) error {
 		needed = acl.Insert
 	}
 
+	if err := s.Authority().CheckOpen(s.CurrentRole().OID, src.oid); err != nil {
+		return err
+	}
+
 	err := s.CheckRelationPrivilege(src.oid, needed)
 	table, ok := s.Database().TableByOID(src.oid)
 	if err == nil || !ok || len(copied) == 0 {

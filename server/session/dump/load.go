@@ -21,7 +21,8 @@ func (r *Restore) CanSkipRows(stmt parser.Statement, err error, analyzed bool) b
 	}
 
 	target := r.tables.Target(stmt)
-	if !dumprules.CanSkipChange(r.s.Database(), stmt, target, analyzed) || !r.causes().Rows(stmt, target, err) {
+	if !dumprules.CanSkipChange(r.s.Database(), stmt, target, analyzed) || !r.causes().Rows(stmt, target, err) ||
+		!r.maySkip(err) {
 		r.tables.Failed(stmt, err)
 		return false
 	}
@@ -39,7 +40,7 @@ func (r *Restore) OmitsTrigger(err error) bool {
 	if r == nil || err == nil || r.s.Database() == nil {
 		return false
 	}
-	if c := r.causes(); !c.Code(err) && !(c.IsHidden(err) && r.loadsWholeRows()) {
+	if c := r.causes(); (!c.Code(err) && !(c.IsHidden(err) && r.LoadsWholeRows())) || !r.maySkip(err) {
 		return false
 	}
 
@@ -47,8 +48,8 @@ func (r *Restore) OmitsTrigger(err error) bool {
 	return true
 }
 
-// loadsWholeRows reports whether the running statement loads rows as a dump does. No trigger has to assign their IDs.
-func (r *Restore) loadsWholeRows() bool {
+// LoadsWholeRows reports whether the running statement loads rows as a dump does. No trigger has to assign their IDs.
+func (r *Restore) LoadsWholeRows() bool {
 	l, ok := r.s.Evaluator().Running().Load.(*Load)
 	if !ok {
 		return false
@@ -127,8 +128,15 @@ func (l *Load) Omit(p query.Part, err error, locale query.LocaleEffect) bool {
 	}
 
 	c := r.causes()
-	if !l.misled && !c.Locale(locale, err) && !(p.Kind != query.PartTriggerCondition && c.Unresolved(err)) &&
-		!c.Code(err) {
+	early := l.misled || (p.Kind != query.PartTriggerCondition && c.Unresolved(err))
+	if !early && !c.Locale(locale, err) && !c.Code(err) {
+		return false
+	}
+
+	// The rows of pg_dump have passed their checks in the source. If a check fails only because it runs too early, the
+	// copy is exact without it.
+	exact := c.PgDump && early && !c.Code(err) && partOmissions[p.Kind] == ddl.OmitCheck
+	if !exact && !r.maySkip(err) {
 		return false
 	}
 

@@ -46,8 +46,8 @@ var omissionSkips = map[ddl.Omission]dumprules.Skip{
 	ddl.OmitValue: dumprules.SomeRows, ddl.OmitPart: dumprules.APart, ddl.OmitTrigger: dumprules.APart,
 }
 
-// Omit suppresses an error in a definition if the restore has caused it, and returns nil. It warns the client.
-// Outside a restore, and for any other error, it returns err.
+// Omit suppresses an error in a definition if the restore has caused it and may skip it, and returns nil. It warns the
+// client. Outside a restore, and for any other error, it returns err.
 func (r *Restore) Omit(what ddl.Omission, err error) error {
 	if err == nil || r == nil || r.s.Database() == nil {
 		return err
@@ -55,9 +55,32 @@ func (r *Restore) Omit(what ddl.Omission, err error) error {
 	if c := r.causes(); !c.Definition(err) || ((what == ddl.OmitType || what == ddl.OmitPart) && c.IsMisspelled(err)) {
 		return err
 	}
+	if !r.maySkip(err) {
+		return err
+	}
 
 	r.warnOmitted(what, err)
 	return nil
+}
+
+// maySkip reports whether the user has allowed the restore to suppress an error that it has caused. Every omission that
+// changes the copy must pass this check. If the result is false, Explain adds a hint to the error.
+func (r *Restore) maySkip(err error) bool {
+	if r.s.SkipsUnsupported() {
+		return true
+	}
+	r.state.refused = sqlstate.From(err).Message
+	return false
+}
+
+// Explain is called with each error for the client. It adds a hint if seqd.skip_unsupported would have suppressed it.
+func (st *State) Explain(e *sqlstate.Error) *sqlstate.Error {
+	refused := st.refused
+	st.refused = ""
+	if refused == "" || e.Message != refused {
+		return e
+	}
+	return dumprules.WithSkipHint(e)
 }
 
 // maxWarnings limits the distinct warnings about omissions. After that, only the first of each kind is sent.

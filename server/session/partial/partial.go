@@ -1,4 +1,5 @@
-// Package partial marks the tables that lack some of their imported rows.
+// Package partial marks what a load has left incomplete: the tables that lack some of their imported rows or their row
+// security, and the sequences that lack their positions (see positions.go).
 //
 // Rows can be missing because they did not fit in memory, because a statement of a dump failed or was skipped, or
 // because an error rolled them back. The table's largest key may then be smaller than the keys of the missing rows, and
@@ -57,9 +58,22 @@ type notes struct {
 	// create or advance one of the sequence's keys (see Session.KeysAhead).
 	keys     map[engine.OID]bool
 	rejected []engine.OID // The arguments of LabelRejected.
+	// rowSecurity has the arguments of RowSecurityRejected.
+	rowSecurity map[engine.OID]engine.RowSecurity
+	progress    []Progress
+	// positioning has the arguments of Positioned. Commit moves them to positioned.
+	positioning, positioned []engine.OID
 	// Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
 	loaded []engine.OID
 	since  int // The savepoint that was last created or rolled back to.
+}
+
+func newNotes() *notes {
+	return &notes{
+		pending:     map[engine.OID]string{},
+		keys:        map[engine.OID]bool{},
+		rowSecurity: map[engine.OID]engine.RowSecurity{},
+	}
 }
 
 // IsEmpty reports whether a call of Store is unnecessary.
@@ -73,7 +87,7 @@ type Tracker struct {
 
 func (t Tracker) notes() *notes {
 	if t.Notes.n == nil {
-		t.Notes.n = &notes{pending: map[engine.OID]string{}, keys: map[engine.OID]bool{}}
+		t.Notes.n = newNotes()
 	}
 	return t.Notes.n
 }
@@ -120,6 +134,13 @@ func (t Tracker) Mark(table engine.OID, reason string) {
 // LabelRejected records that a dump has another secret or range for a shuffled sequence. Store then removes the
 // sequence's engine.SecretSuppliedMarker, so that the dump's position cannot move it backward.
 func (t Tracker) LabelRejected(seq engine.OID) { t.notes().rejected = append(t.notes().rejected, seq) }
+
+// RowSecurityRejected records that a statement has failed to set flags of a table.
+func (t Tracker) RowSecurityRejected(table engine.OID, flags engine.RowSecurity) {
+	if !engine.IsTemporary(table) {
+		t.notes().rowSecurity[table] |= flags
+	}
+}
 
 // markKeys records that a table of seqd_keys lacks rows, or that the database lacks the extension. The missing rows are
 // unknown, so it marks every sequence whose keys the current role has permission to load.

@@ -105,7 +105,9 @@ func (s *session) Commit(ctx context.Context, owner uint64, c *engine.Commit) (r
 
 // end rolls the transaction back and stores the notes. It returns the names of the marked tables, and the warning.
 func (s *session) end() (marked string, warning *sqlstate.Error) {
-	warning = s.notes.Store(s, engine.PostgresDatabase, 1)
+	if warnings := s.notes.Store(s, engine.PostgresDatabase, 1); warnings != nil {
+		warning = warnings[0]
+	}
 	s.tx = engine.Begin(s.Catalog(), engine.PostgresDatabase, nil)
 
 	for i, oid := range []engine.OID{tableA, tableB} {

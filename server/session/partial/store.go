@@ -22,28 +22,35 @@ type Backend interface {
 	Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error)
 	CatchUp(ctx context.Context) error
 	CatchUpKeys(ctx context.Context) error
+	Replicated(id engine.SequenceID) (engine.Position, bool)
 	Counters(ctx context.Context, id engine.SequenceID) (*counters.Set, error)
 }
 
-// Store commits the changes that n has recorded, and empties n. It marks the tables that lack rows, suspends the keys
-// that may be incomplete, and removes engine.SecretSuppliedMarker where a dump's label was rejected. owner is the
-// process ID of the calling session, so that the commit does not wait for that session's own locks.
+// Store commits the changes that n has recorded, and empties n. It marks the tables that lack rows or row security,
+// suspends the keys that may be incomplete, updates the markers of unpositioned sequences, and removes
+// engine.SecretSuppliedMarker where a dump's label was rejected. owner is the process ID of the calling session, so that
+// the commit does not wait for that session's own locks.
 //
 // A session must call Store after each transaction, whether it has committed or rolled back, because rejected rows are
 // missing in either case.
 //
-// If keys had to be suspended, Store returns a warning for the client, which says whether the commit succeeded.
-// Otherwise it returns nil, even if the commit has failed.
-func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sqlstate.Error) {
+// Store returns warnings for the client if it has suspended sequences, or has tried to suspend keys. If the commit
+// fails, n keeps the row security for the next call, because the load may go on to grant privileges.
+func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warnings []*sqlstate.Error) {
 	taken := n.n
 	n.n = nil
-	if taken == nil || len(taken.pending)+len(taken.keys)+len(taken.rejected) == 0 {
+	if taken == nil || len(taken.pending)+len(taken.keys)+len(taken.rejected)+len(taken.rowSecurity)+
+		len(taken.progress)+len(taken.positioned) == 0 {
 		return nil
 	}
 
 	// The statement's context would not do, because the session may be closing.
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
+
+	if slices.ContainsFunc(taken.progress, func(p Progress) bool { return p.Stage != Finished }) {
+		_ = b.CatchUp(ctx) // Other sessions of the load may have used other nodes. Without a leader, the commit fails too.
+	}
 
 	// Retry a conflict until the timeout, because any number of sessions can be marking the same objects.
 	const attempts = 3 // The limit for other errors.
@@ -54,11 +61,20 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 		}
 
 		markTables(tx, taken.pending)
+		closeTables(tx, taken.rowSecurity)
 		for _, seq := range taken.rejected {
 			_ = tx.DropMarker(engine.SecretSuppliedMarker(seq)) // Cannot fail: nothing depends on a marker.
 		}
+		for _, seq := range taken.positioned {
+			_ = tx.SetPositioned(seq) // Likewise.
+		}
 
-		suspends := suspendKeys(ctx, b, tx, taken.keys)
+		suspended := 0
+		for _, p := range taken.progress {
+			suspended += p.apply(ctx, b, tx)
+		}
+
+		suspendsKeys := suspendKeys(ctx, b, tx, taken.keys)
 		if !tx.Dirty() {
 			return nil
 		}
@@ -75,10 +91,27 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 			}
 		}
 
-		if suspends {
-			return dumprules.MissingKeysWarning(err == nil)
+		if err != nil && len(taken.rowSecurity) > 0 {
+			n.n = newNotes()
+			n.n.rowSecurity = taken.rowSecurity
 		}
-		return nil
+		if err == nil && suspended > 0 {
+			warnings = append(warnings, suspendedWarning())
+		}
+		if suspendsKeys {
+			warnings = append(warnings, dumprules.MissingKeysWarning(err == nil))
+		}
+		return warnings
+	}
+}
+
+// closeTables adds flags to the row security of those tables that exist in tx.
+func closeTables(tx *engine.Tx, flags map[engine.OID]engine.RowSecurity) {
+	db := tx.Database()
+	for _, oid := range slices.Sorted(maps.Keys(flags)) {
+		if _, ok := db.TableByOID(oid); ok {
+			_ = tx.SetRowSecurity(oid, db.RowSecurity(oid)|flags[oid]) // Cannot fail: the table exists.
+		}
 	}
 }
 

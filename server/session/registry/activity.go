@@ -93,6 +93,9 @@ func (e *Entry) Row() query.Activity {
 	return row
 }
 
+// Start returns the start time of the session, in microseconds since the Unix epoch.
+func (e *Entry) Start() int64 { return e.start }
+
 // Client returns the address of the client as logs show it, which is "[local]" for a Unix socket.
 func (e *Entry) Client() string { return cmp.Or(e.address, "[local]") }
 

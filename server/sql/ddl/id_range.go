@@ -21,6 +21,13 @@ import (
 
 // addSequence creates a sequence, in a range of its own if the server asks for that.
 func (s *executor) addSequence(n engine.NewSequence) error {
+	if err := s.createWithOffset(n); err != nil {
+		return err
+	}
+	return s.SequenceCreated(n.OID)
+}
+
+func (s *executor) createWithOffset(n engine.NewSequence) error {
 	pool := s.IDs().PoolFor(n.Definition.Params, math.MaxInt64)
 	// RESTART can make the position differ from START.
 	if pool == (idrange.Pool{}) || n.Definition.State.LastValue != n.Definition.Params.Start {

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"seqd/engine"
 	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
@@ -60,4 +61,18 @@ func (s *executor) checkDefault(
 	*text = dumprules.FailingDefault(*text, pgtypes.Format(typ))
 	x, err = query.ParseStored(ev, *text)
 	return x, false, err
+}
+
+// relaxRowSecurity executes DISABLE and NO FORCE ROW LEVEL SECURITY, which open a table that a load has closed. It does
+// nothing for any other action of ALTER TABLE.
+func (s *executor) relaxRowSecurity(t *engine.Table, action string) error {
+	flags := s.Database().RowSecurity(t.OID)
+	switch action {
+	case parser.DisableRowSecurity:
+		return s.Changes().SetRowSecurity(t.OID, flags&^engine.RowSecurityEnabled)
+	case parser.NoForceRowSecurity:
+		return s.Changes().SetRowSecurity(t.OID, flags&^engine.RowSecurityForced)
+	}
+
+	return nil
 }

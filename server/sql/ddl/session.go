@@ -170,19 +170,21 @@ type Notices interface {
 	// RestoringDump reports whether the session is restoring a dump.
 	RestoringDump() bool
 	// UnlessSkipping returns nil if the session is restoring a dump with seqd.skip_unsupported. Otherwise it returns
-	// err, whose hint names that setting if the script is a dump.
+	// err, whose hint names that setting in dump mode.
 	UnlessSkipping(err error) error
 	// DumpedRanges returns nil unless the session is loading the output of pg_dump. For each sequence that the dump
 	// could not create because it exists, the map says whether the dump has the same MINVALUE and MAXVALUE.
 	DumpedRanges() map[engine.OID]bool
 	// CreatedByDump reports whether the dump that the session is loading has created an object.
 	CreatedByDump(oid engine.OID) bool
+	// SequenceCreated marks a new sequence if a dump has yet to set its position.
+	SequenceCreated(seq engine.OID) error
 	// LabelRejected makes the secret of a sequence no longer count as supplied, although the statement is about to
 	// fail. psql continues with the position, which belongs to another secret.
 	LabelRejected(seq engine.OID)
 	// Omit decides whether a statement may continue without a part that failed with err, such as an
-	// unsupported default. While a dump is being restored, it warns once for each kind of omission and
-	// returns nil. Otherwise it returns err.
+	// unsupported default. While a dump is being restored with seqd.skip_unsupported, it warns once for each kind
+	// of omission and returns nil. Otherwise it returns err.
 	Omit(kind Omission, err error) error
 }
 

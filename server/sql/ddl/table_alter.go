@@ -33,8 +33,11 @@ func (a *alteration) command(found engine.Relation, c *parser.AlterTableCmd) err
 		return s.changeOwner(found, role)
 	case parser.AlterIgnored:
 		t, ok := found.(*engine.Table)
-		if !ok || c.Name == "" {
+		if !ok {
 			return nil
+		}
+		if c.Name == "" {
+			return s.relaxRowSecurity(t, c.Action)
 		}
 		if column, _ := t.Column(c.Name); column == nil {
 			return errNotAlterable(c.Name, t)

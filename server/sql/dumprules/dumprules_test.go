@@ -42,14 +42,15 @@ const (
 func runSession(t *testing.T, addr, script string) {
 	t.Helper()
 
-	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+addr+"/postgres?sslmode=disable")
+	conn, err := pgconn.Connect(t.Context(),
+		"postgres://postgres@"+addr+"/postgres?sslmode=disable&seqd.skip_unsupported=on")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
 
 	for line := range strings.Lines("SET check_function_bodies = off\n" + strings.TrimSpace(script)) {
-		sql, want, expected := strings.Cut(strings.TrimSpace(line), " => ")
+		sql, want, expected := strings.CutLast(strings.TrimSpace(line), " => ")
 		if sql == "" {
 			continue
 		}

@@ -6,16 +6,24 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-const skipHint = "To load all sequences and skip what seqd does not support, " +
-	"load the dump into an empty database with seqd.skip_unsupported. " +
-	"Set PGOPTIONS='-c seqd.skip_unsupported=on' in the environment of psql, pg_restore, " +
-	"a server with --init, or the container."
+const (
+	skipHint = "To skip what seqd cannot load, and keep all sequences, start again with an empty database, and set " +
+		"PGOPTIONS='-c seqd.skip_unsupported=on' in the environment of psql or pg_restore. For --init and the image, " +
+		"set it for seqd init, seqd run, the ephemeral server or the container. The copy can then lack rows and constraints."
+	roleHint = "Load the output of pg_dumpall --roles-only first, " +
+		"or pass --no-owner and --no-privileges to pg_dump or pg_restore."
+)
 
 // WithSkipHint returns a copy of an error that seqd.skip_unsupported avoids. Its hint says how to turn that setting on.
 func WithSkipHint(err error) *sqlstate.Error {
 	e := *sqlstate.From(err)
-	if !strings.HasSuffix(e.Hint, skipHint) {
+	switch {
+	case strings.HasSuffix(e.Hint, skipHint):
+	case IsMissingRole(err):
+		e.Hint = roleHint + " " + skipHint
+	default:
 		e.Hint = strings.TrimSpace(e.Hint + " " + skipHint)
 	}
+
 	return &e
 }

@@ -218,6 +218,9 @@ func defaultCallsSequence(db *engine.Database, c *engine.Column) bool {
 		})
 }
 
+// PlannerStatistics is the result of SkippedCall for the statistics that pg_dump 18 can write.
+const PlannerStatistics = "planner statistics"
+
 // skippedCalls maps each function that dumps call and seqd lacks to the feature that the function restores.
 var skippedCalls = map[string]string{
 	"lo_create":                  "large objects",
@@ -229,8 +232,8 @@ var skippedCalls = map[string]string{
 	"lo_from_bytea":              "large objects",
 	"lo_put":                     "large objects",
 	"lo_import":                  "large objects",
-	"pg_restore_relation_stats":  "planner statistics",
-	"pg_restore_attribute_stats": "planner statistics",
+	"pg_restore_relation_stats":  PlannerStatistics,
+	"pg_restore_attribute_stats": PlannerStatistics,
 }
 
 // SkippedCall recognizes the queries with which a dump restores large objects or planner statistics, and returns

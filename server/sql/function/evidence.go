@@ -61,6 +61,10 @@ func (r *resumption) checkEvidence() error {
 		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
 			"Every key would start again at START, and repeat the values that the source has returned.",
 			"Insert the keys into sequence_keys, and try again.")
+	case missing.Position == engine.PositionNotLoaded && endsHold && r.isAtStart():
+		return reject("cannot resume sequence \"%s\", because it has not been advanced since its load",
+			"If its IDs are in use anywhere, it could return them again.",
+			"Pass the IDs in use to seqd.advance or seqd.advance_shuffled, commit, and try again.")
 	case missing.Cause() != engine.Held && missing.Cause() != engine.LostAllocations:
 	case tx.ResumesKeys(r.seq.OID) && hasKeys, len(tx.LoadedKeys(r.seq)) > 0:
 	case keys.Stale():
@@ -75,6 +79,12 @@ func (r *resumption) checkEvidence() error {
 	}
 
 	return nil
+}
+
+// isAtStart reports whether the sequence still has the position with which it was created.
+func (r *resumption) isAtStart() bool {
+	at := r.s.Replicated(r.seq.OID).State
+	return !at.IsCalled && at.LastValue == r.seq.Params.Start+int64(r.s.Database().IDOffset(r.seq.OID))
 }
 
 // skipHint explains how to choose the skip, and ends with the statement. That statement skips keys only if the sequence

@@ -2,6 +2,7 @@ package function
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"seqd/engine"
@@ -73,8 +74,31 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 		return nil, err
 	}
 
+	if err := settleLoads(s, slices.Values([]*engine.Sequence{seq})); err != nil {
+		return nil, err
+	}
+
 	r.missing, _, err = new(keyext.Reader).Missing(s, seq)
 	return r, err
+}
+
+// settleLoads calls Session.SettleLoad for each session that has yet to set the position of one of the sequences.
+func settleLoads(s Session, sequences iter.Seq[*engine.Sequence]) error {
+	settled := map[engine.Loader]bool{{}: true}
+	db := s.Database()
+	for seq := range sequences {
+		if u, _ := db.Unpositioned(seq.OID); !u.Suspended && !settled[u.Loader] {
+			settled[u.Loader] = true
+			if err := s.SettleLoad(seq.OID, u.Loader); err != nil {
+				return err
+			}
+		}
+	}
+
+	if len(settled) == 1 {
+		return nil
+	}
+	return s.CatchUp()
 }
 
 // checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
@@ -107,7 +131,7 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
-	held := r.missing.Position != ""
+	held := r.missing.Position == engine.Held
 	if r.skip > 0 || (held && r.seq.Order == engine.OrderNode) {
 		if err := s.LockKeysAndSequence(r.seq.OID, false /* alters */); err != nil {
 			return Value{}, err
@@ -119,13 +143,17 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	resumed, err := r.finish()
-	if err != nil || !held {
+	if err != nil || r.missing.Position == "" {
 		return pgtypes.NewBool(resumed), err
 	}
 
 	tx, err := s.CatalogChanges("seqd.resume")
 	if err != nil {
 		return Value{}, err
+	}
+
+	if err := tx.SetPositioned(r.seq.OID); err != nil || !held {
+		return pgtypes.NewBool(true), err
 	}
 
 	return pgtypes.NewBool(true), tx.ResumeHeld(r.seq.OID)
@@ -147,7 +175,11 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 	}
 	if cause := r.missing.Position; cause != "" {
 		_, name := schemaAndName(s.Database(), r.seq)
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).
+		state := "suspended"
+		if cause == engine.Held {
+			state = "held"
+		}
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still %s", r.seq.Name, state).
 			WithHint("%s", cause.Hint(name)))
 	}
 
@@ -247,12 +279,15 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 	var reader keyext.Reader
 	var sequences []*engine.Sequence
 	var causes []engine.Cause
-	db := s.Database()
-	candidates := db.Sequences
+	candidates := s.Database().Sequences
 	if c.SequenceName != "" {
-		candidates = slices.Values(sequencesNamed(db, c.SequenceName))
+		candidates = slices.Values(sequencesNamed(s.Database(), c.SequenceName))
+	}
+	if err := settleLoads(s, candidates); err != nil {
+		return nil, err
 	}
 
+	db := s.Database()
 	for seq := range candidates {
 		missing, _, err := reader.Missing(s, seq)
 		if err != nil {

@@ -332,6 +332,7 @@ type UnsupportedStmt struct {
 	RunsQuery bool
 	Creates   string       // Unqualified name of the new materialized view or foreign table.
 	Inherits  *Inheritance // Set by ATTACH PARTITION, and by CREATE FOREIGN TABLE if the table has parents.
+	PolicyOn  *RangeVar    // The table of CREATE POLICY.
 	Pos       Pos
 }
 

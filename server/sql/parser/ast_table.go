@@ -155,6 +155,14 @@ const (
 	AlterOther    // An unsupported subcommand, described by Action.
 )
 
+// The values of AlterTableCmd.Action that concern row security.
+const (
+	EnableRowSecurity  = "ENABLE ROW SECURITY"
+	DisableRowSecurity = "DISABLE ROW SECURITY"
+	ForceRowSecurity   = "FORCE ROW SECURITY"
+	NoForceRowSecurity = "NO FORCE ROW SECURITY"
+)
+
 // AlterTableCmd is one subcommand of ALTER TABLE.
 type AlterTableCmd struct {
 	Kind       AlterTableKind

@@ -10,12 +10,19 @@ type Inheritance struct {
 // describe fills in the details of an unsupported statement that a restore needs before it skips the statement. It
 // starts after the statement's leading keywords, and does not consume any tokens.
 func (p *parser) describe(s *UnsupportedStmt) {
-	if s.Tag != "CREATE FOREIGN TABLE" && s.Tag != "CREATE MATERIALIZED VIEW" {
+	if s.Tag != "CREATE FOREIGN TABLE" && s.Tag != "CREATE MATERIALIZED VIEW" && s.Tag != "CREATE POLICY" {
 		return
 	}
 
 	saved := *p
 	defer func() { *p = saved }()
+
+	if s.Tag == "CREATE POLICY" {
+		p.colID()
+		p.want(kwOn)
+		s.PolicyOn = new(p.qualifiedName())
+		return
+	}
 
 	if p.tok.kind == kwIf && p.peek() == kwNot {
 		p.wants(kwIf, kwNot, kwExists)

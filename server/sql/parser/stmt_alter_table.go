@@ -367,11 +367,11 @@ func (p *parser) alterOther() AlterTableCmd {
 			p.wants(kwForce, kwRow, kwLevel, kwSecurity)
 			c.Kind = AlterIgnored
 			c.Name = ""
-			c.Action = "NO FORCE ROW SECURITY"
+			c.Action = NoForceRowSecurity
 		}
 	case kwForce:
 		p.wants(kwRow, kwLevel, kwSecurity)
-		c.Action = "FORCE ROW SECURITY"
+		c.Action = ForceRowSecurity
 	case kwEnable, kwDisable:
 		p.enabled(&c, k)
 	case kwOptions:

@@ -138,8 +138,9 @@ func (p *parser) alterTrigger() Statement {
 // enabled parses the rest of a subcommand of ALTER TABLE that begins with k, which is ENABLE or DISABLE.
 func (p *parser) enabled(c *AlterTableCmd, k kind) {
 	if p.gotWords(kwRow, kwLevel, kwSecurity) {
-		c.Action += " ROW SECURITY"
-		if k == kwDisable { // Row security is always off.
+		c.Action = EnableRowSecurity
+		if k == kwDisable { // Only a load can turn row security on; see engine.RowSecurity.
+			c.Action = DisableRowSecurity
 			c.Kind = AlterIgnored
 			c.Name = ""
 		}

@@ -56,6 +56,15 @@ func allowAs(s function.Session, role, relation engine.OID, p acl.Privileges) er
 	return function.AllowRelation(s, cmp.Or(role, function.CurrentRole(s)), relation, p)
 }
 
+// checkOpen calls engine.Access.CheckOpen. Role 0 means the current user.
+func checkOpen(s function.Session, role, relation engine.OID) error {
+	db := s.Database()
+	if !db.IsClosed(relation) {
+		return nil
+	}
+	return engine.Access{Catalog: s.Catalog(), Database: db}.CheckOpen(cmp.Or(role, function.CurrentRole(s)), relation)
+}
+
 // Allowed returns an error if the current user lacks a privilege that the plan requires. It does not run the plan.
 func (p *Plan) Allowed(s Session) error {
 	r := &execution{Session: s}
@@ -100,6 +109,9 @@ func mayRead(s function.Session, reads []readRelation) error {
 			continue
 		}
 		if err := allowAs(s, r.as, r.relation, acl.Select); err != nil && !mayReadColumns(s, r) {
+			return err
+		}
+		if err := checkOpen(s, r.as, r.relation); err != nil {
 			return err
 		}
 	}
@@ -168,6 +180,10 @@ func mayChange(s function.Session, changes []rowAccess) error {
 				return err
 			}
 			continue
+		}
+
+		if err := checkOpen(s, c.as, c.table); err != nil {
+			return err
 		}
 
 		refused := allowAs(s, c.as, c.table, c.privilege)

@@ -131,17 +131,17 @@ func guardDumpedPosition(s Session, oid engine.OID, position *int64, called *boo
 	}
 
 	missing := s.Catalog().Missing(s.Database(), seq, nil)
-	if missing.Position != "" {
+	if missing.Position == engine.Held {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 			"cannot dump suspended sequence \"%s\"", seq.Name).
 			WithDetail("%s", missing.Position.Reason()).
 			WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
 	}
 
-	if missing.Secret == engine.DefinitionDiffers {
+	if missing.Secret == engine.DefinitionDiffers || missing.Position == engine.PositionNotLoaded {
 		// An error would let any owner block the database's dumps.
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "suspended sequence \"%s\" is dumped as exhausted", seq.Name).
-			WithDetail("%s", engine.DefinitionDiffers.Reason()))
+			WithDetail("%s", missing.OfAllCalls().Reason()))
 
 		*position = seq.Params.Max
 		if seq.Params.Increment < 0 {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"seqd/engine"
+	"seqd/engine/acl"
 	"seqd/engine/sequence"
 	"seqd/server/sql/builtin"
 	"seqd/server/sql/pgtypes"
@@ -168,7 +169,7 @@ func tableClass(env Env, row []value, t *engine.Table) {
 		identity:    'd',
 		frozen:      717,
 		multi:       1,
-		acl:         ACL(env.Catalog(), t.ACL),
+		acl:         tableACL(env, t, t.ACL),
 	}
 	env.Database().IndexesOf(t.OID, func(*engine.Index) bool {
 		c.hasIndex = true
@@ -336,7 +337,7 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 			dropped:  c.Dropped,
 			computed: c.Generated,
 			coll:     ColumnCollation(env, c),
-			acl:      ACL(env.Catalog(), c.ACL),
+			acl:      tableACL(env, t, c.ACL),
 		}
 
 		a.domain = pgtypes.OID(c.Domain)
@@ -441,4 +442,13 @@ func SequenceType(t sequence.Type) pgtypes.OID {
 	}
 
 	return pgtypes.Int8
+}
+
+// tableACL returns the privileges on a table or on one of its columns. A closed table shows none, because pg_dump would
+// otherwise grant them on a copy that is not closed.
+func tableACL(env Env, t *engine.Table, list acl.ACL) value {
+	if env.Database().IsClosed(t.OID) {
+		list = nil
+	}
+	return ACL(env.Catalog(), list)
 }

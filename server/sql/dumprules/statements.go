@@ -1,0 +1,64 @@
+package dumprules
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
+)
+
+// OccursInDump reports whether pg_dump can write a statement. A driver or a migration tool that has loaded a dump keeps
+// its settings, so only its first other statement shows that the load is over.
+func OccursInDump(stmt parser.Statement) bool {
+	switch stmt := stmt.(type) {
+	case *parser.SelectStmt:
+		if SkippedCall(stmt) != "" {
+			return true
+		}
+		if len(stmt.Targets) != 1 || has[*parser.RangeVar](stmt) || has[*parser.ParamRef](stmt) {
+			return false
+		}
+		call, ok := stmt.Targets[0].Expr.(*parser.FuncCall)
+		return ok && slices.Contains([]string{"setval", "set_config"}, call.Name[len(call.Name)-1])
+	case *parser.InsertStmt:
+		return stmt.Returning == nil && !has[*parser.ParamRef](stmt.Source)
+	case *parser.UpdateStmt:
+		return stmt.Relation.Schema == "pg_catalog"
+	case *parser.DeleteStmt, *parser.MergeStmt:
+		return false
+	}
+
+	return true
+}
+
+// IsRepetition reports whether an error of a dump says that an object or a row is already there.
+func IsRepetition(err error) bool {
+	return slices.Contains([]sqlstate.Code{
+		sqlstate.UniqueViolation, sqlstate.DuplicateTable, sqlstate.DuplicateObject, sqlstate.DuplicateSchema,
+		sqlstate.DuplicateFunction, sqlstate.InvalidTableDefinition, // The last is for a second primary key.
+	}, sqlstate.CodeOf(err))
+}
+
+// RowSecurityOf returns the row security that a statement asks for, and the table. A policy alone has no effect, so it
+// counts only if it was rejected: the load may then stop before the statement that enables the policy.
+func RowSecurityOf(stmt parser.Statement, rejected bool) (table parser.RangeVar, flags engine.RowSecurity) {
+	switch stmt := stmt.(type) {
+	case *parser.UnsupportedStmt:
+		if stmt.PolicyOn != nil && rejected {
+			return *stmt.PolicyOn, engine.RowSecurityEnabled
+		}
+	case *parser.AlterTableStmt:
+		table = stmt.Name
+		for _, c := range stmt.Commands {
+			switch c.Action {
+			case parser.EnableRowSecurity:
+				flags |= engine.RowSecurityEnabled
+			case parser.ForceRowSecurity:
+				flags |= engine.RowSecurityForced
+			}
+		}
+	}
+
+	return table, flags
+}
