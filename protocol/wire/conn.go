@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"sync"
@@ -38,6 +39,7 @@ type Conn struct {
 	oversize bool              // the last message was larger than largeBuffer; see dropLargeMessage
 
 	desynced bool // an invalid header was received, so the start of the next message is unknown
+	rejected bool // a message has exceeded a limit, and was read to its end
 
 	woken     atomic.Bool // set by Wake; cleared when Conn.Next returns because of that call
 	deadlines struct {
@@ -65,7 +67,7 @@ type Owner = interface {
 	// also called with 0 before each further part of a large message is read.
 	BeforeWait(buffered int)
 	// ReserveInput is called with the new size of the input buffer each time the buffer grows for a large message,
-	// and with 0 when the buffer is released. If it returns an error, the message is discarded.
+	// and with 0 when the buffer is released. If it returns an error, the message is discarded, and Receive fails.
 	ReserveInput(bytes int) error
 }
 
@@ -161,17 +163,24 @@ const (
 // After an invalid header, the client is probably still sending. Closing a socket with unread input makes the
 // kernel reset the connection, and the client may then lose the error message. To avoid that, Hangup first closes
 // only the write side, and then discards input until the limit lingerTime or lingerBytes is reached.
+//
+// A rejected message may be followed by the rest of a pipeline or a COPY, which the client sends before it looks for a
+// response. Only a time limit applies to that input.
 func (c *Conn) Hangup() error {
 	err := c.Flush()
 	if err == nil {
 		c.sendCloseNotify()
 	}
 
+	wait, limit := lingerTime, int64(lingerBytes)
+	if c.rejected {
+		wait, limit = discardChunkTimeout, math.MaxInt64
+	}
+
 	half, ok := c.net.(interface{ CloseWrite() error })
-	if ok && c.desynced && err == nil && half.CloseWrite() == nil {
-		_ = c.net.SetReadDeadline(time.Now().Add(lingerTime))
-		// stops at EOF, the deadline or the size limit; none is an error
-		_, _ = io.CopyN(io.Discard, c.net, lingerBytes)
+	if ok && (c.desynced || c.rejected) && err == nil && half.CloseWrite() == nil {
+		_ = c.net.SetReadDeadline(time.Now().Add(wait))
+		_, _ = io.CopyN(io.Discard, c.net, limit) // stops at EOF, the deadline or the size limit; none is an error
 	}
 
 	c.in.release()

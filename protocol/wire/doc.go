@@ -9,6 +9,8 @@
 // Receive handles an invalid message as PostgreSQL does:
 //   - If the header is invalid (unknown type or impossible length), the error has severity FATAL. The start of the
 //     next message is unknown, so nothing more can be read.
-//   - If only the body is invalid or too long, the error is a *Malformed with severity ERROR, and the next Receive
-//     returns the next message.
+//   - If only the body is invalid, the error is a *Malformed with severity ERROR, and the next Receive returns the
+//     next message.
+//
+// A message that exceeds Config.MaxMessageSize or the owner's memory is discarded, and the error has severity FATAL.
 package wire

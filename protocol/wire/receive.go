@@ -13,13 +13,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Malformed is the error for a message with a valid header and an invalid body, or a body that exceeds a
-// limit. The connection remains usable: the next Receive returns the next message.
+// Malformed is the error for a message with a valid header and an invalid body. The connection remains usable: the
+// next Receive returns the next message.
 type Malformed struct {
 	Type byte // the message type byte
 	Err  *sqlstate.Error
 
-	body     []byte            // nil if it was discarded
+	body     []byte
 	encoding *charset.Encoding // of the body; nil for UTF-8
 }
 
@@ -44,8 +44,8 @@ func (m *Malformed) Extended() bool {
 func (m *Malformed) PartOfCopy() bool { return m.Type == 'd' || m.Type == 'c' || m.Type == 'f' }
 
 // SQL returns the text of a Query or Parse message, with a replacement for invalid UTF-8, and "" for any other message.
-// known is false if the body was discarded. SQL must be called before the next Receive.
-func (m *Malformed) SQL() (sql string, known bool) {
+// It must be called before the next Receive.
+func (m *Malformed) SQL() string {
 	var text []byte
 	switch m.Type {
 	case 'Q':
@@ -60,7 +60,7 @@ func (m *Malformed) SQL() (sql string, known bool) {
 		text = append(valid, text[n:]...)
 	}
 
-	return strings.ToValidUTF8(string(text), "\uFFFD"), m.body != nil
+	return strings.ToValidUTF8(string(text), "\uFFFD")
 }
 
 // Receive returns the next message. The message and the slices that it contains, such as the parameters of a Bind,
@@ -109,7 +109,7 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 		return 0, nil, e
 	}
 	if int(length) > c.cfg.MaxMessageSize {
-		return 0, nil, c.rejectTooLong(typ, int(length))
+		return 0, nil, c.rejectTooLong(int(length))
 	}
 
 	return c.body(typ, int(length))
@@ -119,7 +119,7 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 	size := 1 + length
 	if size > largeBuffer && c.out.owner != nil {
-		if err := c.readLarge(typ, size); err != nil {
+		if err := c.readLarge(size); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -138,8 +138,8 @@ func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 
 // readLarge buffers a large message, and asks the owner for memory each time the buffer doubles. A client that
 // announces a message and then stalls is therefore charged for at most twice the bytes that it has sent. If there is
-// no room, readLarge discards the message and returns a *Malformed error.
-func (c *Conn) readLarge(typ byte, size int) error {
+// no room, readLarge discards the message and returns a FATAL error.
+func (c *Conn) readLarge(size int) error {
 	for n := largeBuffer; ; {
 		if err := c.in.fill(n); err != nil || n == size {
 			return unexpectedEOF(err)
@@ -153,7 +153,7 @@ func (c *Conn) readLarge(typ byte, size int) error {
 
 		c.out.owner.BeforeWait(0)
 		if err != nil {
-			return c.reject(typ, size, sqlstate.From(err))
+			return c.reject(size, sqlstate.From(err))
 		}
 	}
 }
@@ -166,7 +166,7 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// dropLargeMessage clears the references to an oversized message so that it can be garbage collected. It is not
+// dropLargeMessage clears the references to a large message so that it can be garbage collected. It is not
 // inlined, because it is rarely called and inlining would enlarge the stack of every waiting session.
 //
 //go:noinline

@@ -6,8 +6,11 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A message that exceeds a limit is read to its end before the error is sent. Most clients do not look for a response
-// while they are writing, and would report a closed connection as a crash of the server.
+// A message that exceeds a limit closes the connection. It may have had rows, and a client such as psql would otherwise
+// continue with statements that depend on them, such as a setval from max(id).
+//
+// The message is read to its end before the error is sent. Most clients do not look for a response while they are
+// writing, and would report a closed connection as a crash of the server.
 
 // Limits on the wait for a message that exceeds Config.MaxMessageSize. The session keeps its locks meanwhile.
 const (
@@ -16,10 +19,10 @@ const (
 	discardTimeout      = 30 * time.Second // for the whole message
 )
 
-// rejectTooLong discards a message that exceeds Config.MaxMessageSize, and returns a *Malformed error. If the message
-// arrives too slowly, the error is FATAL instead.
-func (c *Conn) rejectTooLong(typ byte, length int) error {
-	cause := sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+// rejectTooLong discards a message that exceeds Config.MaxMessageSize, and returns a FATAL error. It does not wait for
+// the end of a message that arrives too slowly.
+func (c *Conn) rejectTooLong(length int) error {
+	cause := sqlstate.Fatalf(sqlstate.ProgramLimitExceeded,
 		"message of %d bytes is longer than the limit of %d bytes", length, c.cfg.MaxMessageSize).
 		WithHint("Send less data at once, or raise --max-message-size.")
 
@@ -36,19 +39,20 @@ func (c *Conn) rejectTooLong(typ byte, length int) error {
 
 		if expired := !timer.Stop(); expired {
 			c.desynced = true
-			cause.Severity = sqlstate.SeverityFatal
-			return cause.WithDetail("seqd closes the connection, because the rest of the message arrives too slowly.")
+			return cause
 		}
 		if err != nil {
 			return err
 		}
 	}
 
-	return &Malformed{Type: typ, Err: cause}
+	c.rejected = true
+	return cause
 }
 
-// reject discards a message for which the owner has no memory. Its beginning is in the buffer.
-func (c *Conn) reject(typ byte, size int, cause *sqlstate.Error) error {
+// reject discards a message for which the owner has no memory, and returns cause as a FATAL error. The beginning of the
+// message is in the buffer.
+func (c *Conn) reject(size int, cause *sqlstate.Error) error {
 	_ = c.out.owner.ReserveInput(0) // releasing cannot fail
 	if cause.Severity == sqlstate.SeverityFatal {
 		c.desynced = true
@@ -58,7 +62,10 @@ func (c *Conn) reject(typ byte, size int, cause *sqlstate.Error) error {
 		return err
 	}
 
-	return &Malformed{Type: typ, Err: cause}
+	c.rejected = true
+	fatal := *cause
+	fatal.Severity = sqlstate.SeverityFatal
+	return &fatal
 }
 
 // discard consumes size bytes of input without keeping them.

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -14,7 +13,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestTooLongMessage checks that the message is not buffered, and that the next one is received.
+// TestTooLongMessage checks that the message is not buffered, and that it is read to its end.
 func TestTooLongMessage(t *testing.T) {
 	for _, network := range []string{"tcp", "unix"} {
 		client, c := socketPair(t, network)
@@ -25,9 +24,8 @@ func TestTooLongMessage(t *testing.T) {
 			go func() { _, _ = client.Write(join(message(typ, make([]byte, 2*discardChunk)), message('S'))) }()
 
 			_, err := c.Receive()
-			bad, ok := errors.AsType[*Malformed](err)
-			if !ok || bad.Type != typ || bad.Err.Code != sqlstate.ProgramLimitExceeded {
-				t.Fatalf("%s, %c: got %v, want a *Malformed with 54000", network, typ, err)
+			if e := sqlstate.From(err); e.Severity != sqlstate.SeverityFatal || e.Code != sqlstate.ProgramLimitExceeded {
+				t.Fatalf("%s, %c: got %v, want FATAL 54000", network, typ, err)
 			}
 			if len(c.in.buf) > largeBuffer {
 				t.Errorf("%s, %c: the buffer has %d bytes", network, typ, len(c.in.buf))
@@ -54,10 +52,10 @@ func TestTooLongMessageOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	const rejected = "ERROR 54000 message of 1000004 bytes is longer than the limit of 1000 bytes" +
+	const rejected = "FATAL 54000 message of 1000004 bytes is longer than the limit of 1000 bytes" +
 		" | Send less data at once, or raise --max-message-size."
 	got := transcript(conn, func(string) bool { return false })
-	if want := []string{"Authentication 0", "Z", rejected, "Z", "closed"}; !slices.Equal(got, want) {
+	if want := []string{"Authentication 0", "Z", rejected, "closed"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -254,19 +254,6 @@ type copyConn struct {
 	results results
 }
 
-func (c copyConn) Receive() (pgproto3.FrontendMessage, error) {
-	msg, err := c.Conn.Receive()
-	if err == nil {
-		return msg, nil
-	}
-
-	if m, ok := asMalformed(err); ok {
-		c.results.s.noteOversized(m)
-	}
-
-	return nil, err
-}
-
 func (c copyConn) Send(msg pgproto3.BackendMessage) {
 	if _, prompt := msg.(*pgproto3.CopyInResponse); prompt {
 		c.Conn.Send(msg) // The statement cannot continue until the client has received it.

@@ -99,8 +99,8 @@ type ConnOwner = interface {
 	ReserveInput(bytes int) error
 }
 
-// Malformed is the error that Receive returns for a message whose body cannot be decoded or exceeds a
-// limit. The connection remains usable.
+// Malformed is the error that Receive returns for a message whose body cannot be decoded. The connection
+// remains usable.
 //
 // The Extended method reports whether the message belongs to the extended query protocol. After an error in that
 // protocol, all messages up to Sync are skipped.
@@ -108,7 +108,7 @@ type Malformed interface {
 	error
 	Extended() bool
 	PartOfCopy() bool
-	SQL() (sql string, known bool)
+	SQL() string
 	Unwrap() error
 }
 

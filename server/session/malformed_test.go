@@ -1,12 +1,9 @@
 package session_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
-
-	"seqd/protocol/wire"
 )
 
 const enterDumpMode = "SET check_function_bodies = false;"
@@ -44,23 +41,6 @@ func TestMalformedMessageInDump(t *testing.T) {
 				other.exec(setval)
 			}
 		})
-	}
-}
-
-func TestTooLongMessageStopsOnlyADump(t *testing.T) {
-	tooLong := query(strings.Repeat(" ", wire.DefaultMaxMessageSize))
-
-	client := connect(t, startServer(t).Addr())
-	if got := client.ask(tooLong).code; got != "54000" {
-		t.Errorf("got %q, want 54000", got)
-	}
-
-	client.exec(enterDumpMode)
-	client.start(tooLong)
-
-	msg, err := client.frontend.Receive()
-	if e, ok := msg.(*pgproto3.ErrorResponse); !ok || e.Severity != "FATAL" || e.Code != "54000" {
-		t.Errorf("in a dump: got %+v and %v, want FATAL 54000", msg, err)
 	}
 }
 

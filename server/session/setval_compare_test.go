@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"seqd/engine"
-	"seqd/protocol/wire"
 	"seqd/server/session"
 	"seqd/server/session/values"
 )
@@ -227,7 +226,8 @@ func TestTurnEndsBeforeWaits(t *testing.T) {
 func TestEveryChangeIsGuarded(t *testing.T) {
 	addr := startServer(t).Addr()
 	loader := connect(t, addr)
-	loader.exec(partlyLoaded + "; CREATE SEQUENCE mixed WITH (values = shuffled)")
+	loader.exec("CREATE TABLE t (id serial); INSERT INTO t VALUES (1), (2)")
+	loader.exec("CREATE SEQUENCE mixed WITH (values = shuffled)")
 	loader.exec(enterDumpMode)
 	loader.onlyFails(query("INSERT INTO public.t VALUES ('\xff')"), "22021")
 
@@ -250,17 +250,6 @@ func TestEveryChangeIsGuarded(t *testing.T) {
 			t.Errorf("%s: got %s %q", sql, r.code, r.message)
 		}
 	}
-}
-
-// A block does not bypass the warning about the rows of an oversized message.
-func TestSetvalOfNextvalWarnsOnce(t *testing.T) {
-	c := connect(t, startServer(t).Addr())
-	c.exec(partlyLoaded + "; CREATE SEQUENCE cached CACHE 5")
-	c.ask(query(strings.Repeat(" ", wire.DefaultMaxMessageSize)))
-
-	c.wantRowsWarnings(query("SELECT setval('t_id_seq', nextval('t_id_seq') + max(id)) FROM t"), 1)
-	c.wantRowsWarnings(query("SELECT setval('cached', nextval('cached') + max(id)) FROM t"), 1)
-	c.wantRowsWarnings(query("SELECT setval('t_id_seq', nextval('t_id_seq') + 9)"), 0)
 }
 
 func TestRangeAsDefault(t *testing.T) {

@@ -144,32 +144,32 @@ func TestStateOfSequencesCountsOnlyWhenHeapIsFull(t *testing.T) {
 	}
 }
 
-// discardingConn is a connection on which a message arrives slowly, and is then discarded for lack of memory.
-type discardingConn struct {
+// malformedConn is a connection on which an invalid message arrives slowly.
+type malformedConn struct {
 	*script
 	deadline time.Time
 }
 
-type discarded struct{ error }
+type invalidMessage struct{ error }
 
-func (discarded) Extended() bool      { return false }
-func (discarded) PartOfCopy() bool    { return false }
-func (discarded) SQL() (string, bool) { return "", false }
-func (d discarded) Unwrap() error     { return d.error }
+func (invalidMessage) Extended() bool   { return false }
+func (invalidMessage) PartOfCopy() bool { return false }
+func (invalidMessage) SQL() string      { return "" }
+func (m invalidMessage) Unwrap() error  { return m.error }
 
-func (*discardingConn) Receive() (pgproto3.FrontendMessage, error) {
-	return nil, discarded{sqlstate.New(sqlstate.OutOfMemory, "out of memory")}
+func (*malformedConn) Receive() (pgproto3.FrontendMessage, error) {
+	return nil, invalidMessage{sqlstate.New(sqlstate.ProtocolViolation, "invalid message format")}
 }
 
-func (c *discardingConn) SetReadDeadline(t time.Time) error {
+func (c *malformedConn) SetReadDeadline(t time.Time) error {
 	c.deadline = t
 	return nil
 }
 
-func TestDiscardedMessageEndsIdlePeriod(t *testing.T) {
+func TestMalformedMessageEndsIdlePeriod(t *testing.T) {
 	s := openBudgeted(t, newMemory(), nil, nil, 1)
 	s.send(simple("SET idle_session_timeout = '1h'"))
-	c := &discardingConn{script: s.c}
+	c := &malformedConn{script: s.c}
 	s.conn = c
 
 	if _, err := s.serve(); err != nil || !c.deadline.IsZero() || !s.idleTimer.since.IsZero() {

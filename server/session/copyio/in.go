@@ -115,8 +115,7 @@ func (r *skippedRows) hasCorruptEndMarker(data []byte) bool {
 	return found
 }
 
-// malformed is the error of Conn.Receive for a message that cannot be decoded or exceeds a limit. The connection
-// remains usable.
+// malformed is the error of Conn.Receive for a message that cannot be decoded. The connection remains usable.
 type malformed interface {
 	error
 	PartOfCopy() bool
@@ -140,10 +139,10 @@ func (c Client) receive(where func() string) (data []byte, done bool, err error)
 		if isMalformed {
 			return nil, false, broken.Unwrap()
 		}
-		if err != nil && sqlstate.CodeOf(err) == sqlstate.ProgramLimitExceeded {
-			return nil, false, err
-		}
 		if err != nil {
+			if code := sqlstate.CodeOf(err); code == sqlstate.ProgramLimitExceeded || code == sqlstate.OutOfMemory {
+				return nil, false, err // The message was too large, which is FATAL.
+			}
 			return nil, false, sqlstate.Fatalf(sqlstate.ConnectionFailure,
 				"unexpected EOF on client connection with an open transaction")
 		}
