@@ -22,6 +22,7 @@ func TestInitializesOnce(t *testing.T) {
 		"rows.inc":    "copy t (v) from stdin;\nc\n\\.\n",
 		"2.sql.gz":    "\\restrict key\n\\connect -reuse-previous=on \"dbname='other db'\"\ncreate sequence s start 7;\n\\unrestrict key\n",
 		".hidden.sql": "not SQL",
+		"3.SQL":       "not SQL",
 	})
 
 	file := filepath.Join(files(t, map[string]string{"password": password + "\r\n"}), "password")
@@ -29,7 +30,7 @@ func TestInitializesOnce(t *testing.T) {
 		"--database", "ids", "--init", scripts,
 		"--set", "log_statement=all", "--set", "timezone=Asia/Tokyo"}
 	const app = "user=App dbname=ids"
-	created := initialize(t, "", args...).await("ignoring file")
+	created := initialize(t, "", args...).await("3.SQL")
 	s := start(t, "", args...).await("ready:")
 	s.expect(app, "", "select 1", "28P01")
 	s.expect(app, "wrong", "select 1", "28P01")

@@ -24,6 +24,7 @@ func TestImage(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i.forTests, lab) })
 	t.Run("logins", func(t *testing.T) { testImageLogins(t, i.forTests) })
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i.forTests) })
+	t.Run("scripts", func(t *testing.T) { testImageScripts(t, i) })
 	t.Run("init beside", func(t *testing.T) { testInitBeside(t, i) })
 	t.Run("init before", func(t *testing.T) { testInitBefore(t, i) })
 	t.Run("restore and move", func(t *testing.T) { testRestoreAndMove(t, i, lab) })
@@ -157,6 +158,31 @@ func testImageLogins(t *testing.T, i *image) {
 			}
 		}
 
+		c.stop()
+	}
+}
+
+// testImageScripts checks the order of the scripts, their down files, and that they and psql obey PGOPTIONS.
+func testImageScripts(t *testing.T, i *image) {
+	const setting = "current_setting('seqd.skip_unsupported')"
+	dir := t.TempDir()
+	must.OK(t, os.Chmod(dir, 0o755))
+	for name, sql := range map[string]string{
+		"V10__a.sql": "\\connect postgres\ncreate table t as select " + setting + " as v",
+		"V2__b.sql":  "update t set v = v || ' in scripts, '",
+		"U2__b.sql":  "drop table t",
+	} {
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(sql), 0o644))
+	}
+
+	scripts := mount{dir, "/docker-entrypoint-initdb.d"}
+	env := []string{"POSTGRES_PASSWORD=secret", "PGOPTIONS=-c seqd.skip_unsupported=on"}
+	for _, c := range []*container{
+		i.forTests.create(t, ownNetwork, env, scripts),
+		i.create(t, ownNetwork, append(env, "SEQD_EPHEMERAL=true"), scripts),
+	} {
+		c.start().awaitLog(postgresReady, 2)
+		c.expect(0, "on in scripts, on", "psql", "-c", `\connect postgres`, "-c", "select v || "+setting+" from t")
 		c.stop()
 	}
 }

@@ -65,7 +65,7 @@ func TestCaveats(t *testing.T) {
 	}
 }
 
-// TestMigrationDirectories checks that --init runs the same scripts whether or not it warns.
+// TestMigrationDirectories checks that --init builds the intended schema or fails, and says what it ignores.
 func TestMigrationDirectories(t *testing.T) {
 	psql := pgserver.Program(t, "psql")
 	const up, down = "CREATE TABLE users (id int);\n", "DROP TABLE IF EXISTS users;\n"
@@ -74,21 +74,32 @@ func TestMigrationDirectories(t *testing.T) {
 	for name, c := range map[string]struct {
 		files   map[string]string
 		created bool
+		fails   bool
 		want    string
 	}{
-		"goose": {files: map[string]string{"1.sql": goose, "2.sql": goose},
-			want: "ran the down half of a migration (file=db/1.sql line=4, and 1 more)"},
-		"included": {files: map[string]string{"all.sql": `\ir parts/1.sql`, "parts/1.sql": goose},
-			want: "ran the down half of a migration (file=db/parts/1.sql line=4)"},
-		"golang-migrate": {files: map[string]string{"1.down.sql": down, "1.up.sql": up}, created: true,
-			want: "ran the down half of a migration (file=db/1.down.sql line=1)"},
-		"Prisma": {files: map[string]string{"1/migration.sql": up, "migration_lock.toml": ""},
+		"goose": {files: map[string]string{"1.sql": goose}, fails: true,
+			want: "db/1.sql:4: the comment on line 3 begins a down migration"},
+		"included": {files: map[string]string{"all.sql": "\\set ON_ERROR_STOP off\n\\ir parts/1.sql", "parts/1.sql": goose},
+			fails: true, want: "db/parts/1.sql:4: the comment on line 3"},
+		"no up file": {files: map[string]string{"1.up.sql": up, "2.down.sql": down}, fails: true,
+			want: "db/2.down.sql:1: the file's name marks it as a down migration"},
+		"versions": {files: map[string]string{"V2__a.sql": down, "V10__b.sql": up}, fails: true,
+			want: "V10__b.sql would run before V2__a.sql"},
+
+		"other names": {files: map[string]string{"1.SQL": up, "2.go": "", "README.md": ""},
+			want: "--init ignored db/1.SQL, db/2.go; "},
+		"scripts on top too": {files: map[string]string{"1.sql": up, "old/1.sql": goose}, created: true,
+			want: "example=db/old/1.sql"},
+		"Prisma": {files: map[string]string{"1/migration.sql": up},
 			want: "does not run the scripts in subdirectories (directory=db example=db/1/migration.sql)"},
 		"Maven": {files: map[string]string{"main/resources/db/migration/V1__users.sql": up}, want: "in subdirectories"},
 
-		"empty down half":     {files: map[string]string{"1.sql": "-- migrate:up\n" + up + "-- migrate:down\n"}, created: true},
-		"empty down file":     {files: map[string]string{"1.down.sql": "-- Nothing.\n", "1.up.sql": up}, created: true},
-		"scripts on top too":  {files: map[string]string{"1.sql": up, "old/1.sql": goose}, created: true},
+		"empty down half": {files: map[string]string{"1.sql": "-- migrate:up\n" + up + "-- migrate:down\n"}, created: true},
+		"empty down file": {files: map[string]string{"2.down.sql": "-- Nothing.\n", "1.sql": up}, created: true},
+		"golang-migrate":  {files: map[string]string{"1.down.sql": "DROP TABLE users", "1.up.sql": up}, created: true},
+		"yoyo":            {files: map[string]string{"1.rollback.sql": "DROP TABLE users", "1.sql": up}, created: true},
+		"included files": {files: map[string]string{"all.sql": `\ir a.inc`, "a.inc": `\ir b/1.sql`, "b/1.sql": up},
+			created: true},
 		"hidden subdirectory": {files: map[string]string{".git/1.sql": up, "notes/README": ""}},
 		"empty":               {},
 	} {
@@ -104,6 +115,14 @@ func TestMigrationDirectories(t *testing.T) {
 			}
 
 			got := run(t, cmd)
+			if c.fails {
+				hasHint := strings.Contains(got.stderr, "HINT: Instead of running migrations")
+				if got.status != 125 || !strings.Contains(got.stderr, c.want) || !hasHint {
+					t.Errorf("got %+v, want a failure with %q and a hint", got, c.want)
+				}
+				return
+			}
+
 			if got.status != 0 || (got.stdout == "users\n") != c.created {
 				t.Errorf("got %+v; the table should exist: %t", got, c.created)
 			}

@@ -1,61 +1,133 @@
 package sqlscript
 
 import (
-	"os"
-	"path/filepath"
+	"errors"
+	"fmt"
 	"regexp"
 )
 
-// half is a part of a migration. The "down" half undoes the "up" half. Migration tools separate the two with comments,
-// or put them into two files. psql knows neither convention, and runs both.
+// The "down" half of a migration undoes its "up" half. Migration tools separate the two with comments, or put them into
+// two files. psql knows neither convention, and runs both.
+
+// markerStyle describes the comments of one tool. Each pattern applies to a whole line. A nil pattern matches nothing.
+type markerStyle struct {
+	up, down *regexp.Regexp
+	// loose matches the spellings of the down marker that could also be prose. They count only after the up marker or,
+	// if anyOrder is set, before it.
+	loose    *regexp.Regexp
+	anyOrder bool
+}
+
+var markerStyles = [...]markerStyle{
+	{ // goose and sql-migrate
+		up:   regexp.MustCompile(`(?i)^\s*--[-\s]*\+(goose|migrate)\s*up\b`),
+		down: regexp.MustCompile(`(?i)^\s*--[-\s]*\+(goose|migrate)\s*down\b`),
+	},
+	{ // dbmate
+		up:   regexp.MustCompile(`(?i)^\s*--+\s*migrate:up(\s|$)`),
+		down: regexp.MustCompile(`(?i)^\s*--+\s*migrate:down(\s|$)`),
+	},
+	{ // Play
+		up:       regexp.MustCompile(`^--.*!Ups|(?i)^\s*--[-\s]*!ups\b`),
+		down:     regexp.MustCompile(`(?i)^\s*--[-\s]*!downs\b`),
+		loose:    regexp.MustCompile(`^--.*!Downs`),
+		anyOrder: true,
+	},
+	{ // node-pg-migrate, which runs the whole file if it has no up marker
+		up:       regexp.MustCompile(`(?i)^\s*--[-\s]*up\s+migration`),
+		down:     regexp.MustCompile(`(?i)^\s*--[-\s]*down\s+migration[-\s]*$`),
+		loose:    regexp.MustCompile(`(?i)^\s*--[-\s]*down\s+migration`),
+		anyOrder: true,
+	},
+	{ // MyBatis
+		down: regexp.MustCompile(`^\s*--+\s*//(.*@UNDO|\s*(?i:@undo)\b)`),
+	},
+	{ // tern
+		down: regexp.MustCompile(`(?i)--\s*create above / drop below --`),
+	},
+	{ // Several small tools
+		up:    regexp.MustCompile(`(?i)^\s*--\s*up\s*$`),
+		loose: regexp.MustCompile(`(?i)^\s*--\s*down\s*$`),
+	},
+}
+
+// hashMarker matches the other form of Play's markers, which is not a comment in SQL.
+var hashMarker = regexp.MustCompile(`^#.*!(Ups|Downs)`)
+
+// half is a part of a migration.
 type half int
 
 const (
 	unmarked half = iota
 	up
 	down
+	// undecided follows a loose down marker. It was a down half if an up marker comes later.
+	undecided
 )
 
-var (
-	// upComment and downComment match the comments of goose, sql-migrate, dbmate, node-pg-migrate and Play. The latter
-	// also matches those of tern and MyBatis.
-	upComment = regexp.MustCompile(
-		`(?i)^--+\s*((\+goose\s+up|\+migrate\s+up|migrate:up|!ups)\b|up migration\s*$)`)
-	downComment = regexp.MustCompile(
-		`(?i)^--+\s*((\+goose\s+down|\+migrate\s+down|migrate:down|!downs|//\s*@undo)\b|down migration\s*$|` +
-			`create above / drop below --)`)
-	// These comments could mean something else, so they count only in this order.
-	bareUpComment   = regexp.MustCompile(`(?i)^--\s*up\s*$`)
-	bareDownComment = regexp.MustCompile(`(?i)^--\s*down\s*$`)
-
-	// downName matches the file names of golang-migrate, sqlx, Diesel, yoyo, Postgrator and Flyway.
-	downName = regexp.MustCompile(`^((.*\.)?down|.*\.rollback|\d+\.undo(\..*)?|U\d[\d._]*__.*)\.sql(\.gz)?$`)
-	// pairedName matches a path that could mean something else, so it counts only beside the file for the up half.
-	pairedName = regexp.MustCompile(`^(.*[-_])down(\.sql(?:\.gz)?)$`)
-)
-
-// halfOfFile returns the half with which a script begins, according to its name.
-func halfOfFile(path string) half {
-	if downName.MatchString(filepath.Base(path)) {
-		return down
+// halves follows the markers of a script. Each style has its own state, so that one tool's markers are mere comments in
+// the migrations of another.
+type halves struct {
+	styles [len(markerStyles)]struct {
+		half half
+		line int  // The line of the last down marker.
+		used bool // The undecided half has a statement.
 	}
-	if m := pairedName.FindStringSubmatch(path); m != nil {
-		if _, err := os.Stat(m[1] + "up" + m[2]); err == nil {
-			return down
-		}
-	}
-
-	return unmarked
+	downFile bool // The name of the script is that of a down half.
+	// err is set once the script is known to have a statement that its tool would not run.
+	err error
 }
 
-// after returns the half that follows a comment in h.
-func (h half) after(comment string) half {
-	switch {
-	case upComment.MatchString(comment), h == unmarked && bareUpComment.MatchString(comment):
-		return up
-	case downComment.MatchString(comment), h == up && bareDownComment.MatchString(comment):
-		return down
+// comment examines a line that has a comment outside of quotes.
+func (h *halves) comment(text string, line int) {
+	matches := func(re *regexp.Regexp) bool { return re != nil && re.MatchString(text) }
+	for i, style := range markerStyles {
+		switch s := &h.styles[i]; {
+		case matches(style.up):
+			if s.used {
+				h.err = errDownHalf(s.line)
+			}
+			s.half = up
+		case matches(style.down), s.half == up && matches(style.loose):
+			s.half = down
+			s.line = line
+		case s.half == unmarked && style.anyOrder && matches(style.loose):
+			s.half = undecided
+			s.line = line
+		}
+	}
+}
+
+// statement records that a statement, or a part of one, follows the comments so far.
+func (h *halves) statement() {
+	if h.err != nil {
+		return
+	}
+	if h.downFile {
+		h.err = errDownFile
 	}
 
-	return h
+	for i := range h.styles {
+		switch s := &h.styles[i]; s.half {
+		case down:
+			h.err = errDownHalf(s.line)
+		case undecided:
+			s.used = true
+		}
+	}
+}
+
+// UseMigrationTool is the remedy for migrations that cannot run as scripts.
+const UseMigrationTool = `Instead of running migrations as scripts, run their tool after the server has started, as in "seqd run -- sh -c 'MIGRATE && TEST'".`
+
+var (
+	errDownFile = errors.New("the file's name marks it as a down migration, which would undo a part of the schema" +
+		"\nHINT: " + UseMigrationTool + " Or leave this file out. If it is not a down migration, rename it.")
+	errHashMarker = errors.New("the script is an evolution of Play, and its lines that begin with # are not SQL" +
+		"\nHINT: " + UseMigrationTool + " Or remove those lines and the down half.")
+)
+
+func errDownHalf(line int) error {
+	return fmt.Errorf("the comment on line %d begins a down migration, which would undo a part of the schema"+
+		"\nHINT: %s Or remove the down half. If the comment means something else, reword it.", line, UseMigrationTool)
 }

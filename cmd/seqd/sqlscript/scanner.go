@@ -24,20 +24,20 @@ type statement struct {
 	copyIn, copyOut bool // The statement is COPY FROM STDIN or COPY TO STDOUT.
 	// warning describes the first unquoted name that has an invisible character.
 	warning error
-	down    bool // The statement begins in the down half of a migration.
 }
 
 // scanner splits a script into statements as psql does. It holds one statement in memory at a time.
 type scanner struct {
 	file *textfile.Reader
 	in   *bufio.Reader // Reads from file.
-	rest string        // Unread part of the current line.
+	text string        // The current line.
+	rest string        // Unread part of text.
 	line int
 	// backslashes is true if ordinary string constants have backslash escapes (standard_conforming_strings = off).
 	backslashes bool
 	// otherEncoding is true while client_encoding is not UTF8.
 	otherEncoding bool
-	half          half // The half of a migration in which the unread text begins.
+	halves        halves
 }
 
 func newScanner(r io.Reader) *scanner {
@@ -117,6 +117,7 @@ func (s *scanner) next() (statement, error) {
 		if s.rest == "" {
 			var err error
 			s.rest, err = s.readLine()
+			s.text = s.rest
 			switch {
 			case err == io.EOF && l.comments > 0:
 				return statement{}, errors.New("unterminated /* comment")
@@ -139,7 +140,7 @@ func (s *scanner) next() (statement, error) {
 			n := lineLength(s.rest)
 			l.command = strings.TrimSpace(s.rest[:n])
 			s.rest = s.rest[n:]
-			l.down = s.half == down
+			s.halves.statement()
 			return l.result(), nil
 		}
 
@@ -147,14 +148,20 @@ func (s *scanner) next() (statement, error) {
 			if !strings.ContainsAny(s.rest, "\r\n") && hiddenLine.MatchString(s.rest) {
 				return statement{}, errLineEnds
 			}
-			s.half = s.half.after(s.rest[:lineLength(s.rest)])
+			start := strings.LastIndexByte(s.consumed(), '\r') + 1
+			s.halves.comment(s.text[start:start+lineLength(s.text[start:])], s.line)
+		}
+		if outside && s.rest[0] == '#' && s.atLineStart() && hashMarker.MatchString(s.rest[:lineLength(s.rest)]) {
+			s.halves.err = errHashMarker
 		}
 
 		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
 		n, blank := l.token(s.rest, s.backslashes)
 		if l.text.Len() == 0 {
 			l.line = s.line
-			l.down = s.half == down
+		}
+		if !blank && !end {
+			s.halves.statement()
 		}
 		if l.text.Len() > 0 || !blank {
 			l.text.WriteString(s.rest[:n])
@@ -168,6 +175,13 @@ func (s *scanner) next() (statement, error) {
 			return l.result(), nil
 		}
 	}
+}
+
+// consumed returns the part of the current line that has been read.
+func (s *scanner) consumed() string { return s.text[:len(s.text)-len(s.rest)] }
+
+func (s *scanner) atLineStart() bool {
+	return s.consumed() == "" || strings.HasSuffix(s.consumed(), "\r")
 }
 
 func (l *lexer) result() statement {

@@ -3,7 +3,6 @@
 package sqlscript
 
 import (
-	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -31,8 +30,10 @@ type Session struct {
 	Failed      func(error)
 	// Warn, if set, receives warnings about invisible characters in a script.
 	Warn func(line int, warning error)
-	// BeforeDown, if set, is called before the first statement of a script that belongs to the down half of a migration.
-	BeforeDown func(script string, line int)
+	// Opened, if set, receives the path of each file that runs, including those of \i and \ir.
+	Opened func(path string)
+	// RejectDown makes it an error if a script has a statement in the down half of a migration.
+	RejectDown bool
 	// RejectTruncated makes it an error if the script ends before the line `\.` that terminates the rows of a COPY.
 	RejectTruncated bool
 
@@ -77,6 +78,10 @@ func (s *Session) RunFile(ctx context.Context, path string) error {
 	}
 	defer file.Close()
 
+	if s.Opened != nil {
+		s.Opened(path)
+	}
+
 	var r io.Reader = file
 	if strings.HasSuffix(path, ".gz") {
 		if r, err = gzip.NewReader(file); err != nil {
@@ -97,19 +102,17 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 	defer func() { s.files = s.files[:len(s.files)-1] }()
 
 	script := newScanner(r)
-	script.half = halfOfFile(name)
-	beforeDown := s.BeforeDown
+	script.halves.downFile = s.RejectDown && isDownFile(name)
 
 	for {
 		script.backslashes = s.conn.ParameterStatus("standard_conforming_strings") == "off"
 		script.otherEncoding = s.conn.ParameterStatus("client_encoding") != "UTF8"
 		st, err := script.next()
+		if s.RejectDown && script.halves.err != nil {
+			err = script.halves.err
+		}
 		if err == io.EOF {
 			return nil
-		}
-		if st.down && beforeDown != nil {
-			beforeDown(name, cmp.Or(st.line, script.line))
-			beforeDown = nil
 		}
 		if err == nil {
 			err = s.execute(ctx, st, script)

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -18,6 +19,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/sqlscript"
 	"seqd/protocol/conninfo"
+	"seqd/server/session/settings"
 )
 
 // defaultName is the name of the superuser and of the database that every new cluster has.
@@ -25,12 +27,18 @@ const defaultName = "postgres"
 
 // Run initializes a server. The function dial must return a new connection that needs no authentication.
 func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logger *slog.Logger) error {
-	scripts, err := findScripts(cfg.Init, logger)
+	scripts, others, err := findScripts(cfg.Init, logger)
 	if err != nil {
 		return err
 	}
 
-	i := &initializer{dial: dial, logger: logger}
+	i := &initializer{dial: dial, logger: logger, used: usedPaths{}}
+	defer func() { // An ignored file may also be the reason for a failure.
+		for _, entries := range others {
+			logIgnored(entries, i.used, logger)
+		}
+	}()
+
 	user := cfg.SuperuserName()
 	database := cmp.Or(cfg.Database, defaultName)
 
@@ -66,6 +74,7 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 type initializer struct {
 	dial   func() net.Conn
 	logger *slog.Logger
+	used   usedPaths
 }
 
 // renameSuperuser gives the default superuser another name.
@@ -100,7 +109,12 @@ func (i *initializer) exec(ctx context.Context, user, sql string) error {
 func (i *initializer) runScript(ctx context.Context, user, database, path string) error {
 	logger := i.logger.With("file", path)
 	logger.Info("running initialization script")
-	s := i.session(logger, map[string]string{})
+	parameters, err := scriptParameters(os.Getenv("PGOPTIONS"))
+	if err != nil {
+		return err
+	}
+
+	s := i.session(logger, parameters)
 	if err := s.Open(ctx, user, database); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -116,11 +130,37 @@ func (i *initializer) runScript(ctx context.Context, user, database, path string
 	return nil
 }
 
+// scriptParameters returns the settings that the scripts take from PGOPTIONS. Only seqd.skip_unsupported applies to
+// them. Other settings, such as a role or a search path, are meant for clients, and may depend on the scripts' objects.
+func scriptParameters(options string) (map[string]string, error) {
+	const name = "seqd.skip_unsupported"
+	all, err := settings.ParseOptions(options)
+	if err != nil && strings.Contains(options, name) {
+		return nil, fmt.Errorf("PGOPTIONS is invalid; set it to '-c %s=on'", name)
+	}
+
+	parameters := map[string]string{}
+	for _, p := range all {
+		if strings.EqualFold(p.Name, name) {
+			parameters[name] = p.Value
+		}
+	}
+
+	return parameters, nil
+}
+
 // session returns an unopened session whose connections have the given parameters. The server's warnings and
 // notices go to the logger.
 func (i *initializer) session(logger *slog.Logger, parameters map[string]string) *sqlscript.Session {
 	parameters["application_name"] = "seqd init"
-	s := &sqlscript.Session{Output: io.Discard, StopOnError: true, RejectTruncated: true}
+	s := &sqlscript.Session{
+		Output:          io.Discard,
+		StopOnError:     true,
+		RejectTruncated: true,
+		RejectDown:      true,
+		Opened:          i.used.add,
+	}
+
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
 		c, err := conninfo.InProcess(user, database, i.dial)
 		if err != nil {
@@ -147,11 +187,6 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 
 	s.Warn = func(line int, warning error) {
 		logger.Warn("initialization script contains an invisible character", "line", line, "hint", warning)
-	}
-
-	s.BeforeDown = func(script string, line int) {
-		i.logger.Warn("initialization script runs the down half of a migration", "file", script, "line", line,
-			"hint", "run such migrations with their own tool, or remove their down halves")
 	}
 
 	s.Failed = func(err error) {

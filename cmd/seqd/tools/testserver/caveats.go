@@ -22,8 +22,8 @@ var skipCause = regexp.MustCompile(`^(.+?): (?:the affected|the database is|stat
 type scriptLog struct {
 	hasSkipped bool
 	causes     []string // They are missing if a script has turned warnings off.
-	down       []string // Where each down half of a migration starts.
-	nested     []string // The directories that have scripts only in subdirectories.
+	ignored    []string // The files that are not scripts.
+	nested     []string // The directories that have scripts in subdirectories.
 }
 
 // read examines a record that the server has logged before it became ready.
@@ -51,8 +51,8 @@ func (s *scriptLog) read(r slog.Record) {
 		if cause := skipCause.FindStringSubmatch(message); cause != nil && !slices.Contains(s.causes, cause[1]) {
 			s.causes = append(s.causes, cause[1])
 		}
-	case "initialization script runs the down half of a migration":
-		s.down = append(s.down, where)
+	case "ignoring file that is not an initialization script":
+		s.ignored = append(s.ignored, strings.TrimPrefix(where, "file="))
 	case "ignoring the initialization scripts in subdirectories":
 		s.nested = append(s.nested, where)
 	}
@@ -67,14 +67,15 @@ func (s *scriptLog) skipped() string {
 		"; test those on PostgreSQL. To list them, replace the command with false"
 }
 
-// misfits describes the migrations that --init has not run as their tool would.
+// misfits describes the files that --init has not run.
 func (s *scriptLog) misfits() (warnings []string) {
-	const remedy = `; omit --init, and run your migration tool first, as in "seqd run -- sh -c 'MIGRATE && TEST'"`
-	if s.down != nil {
-		warnings = append(warnings, "--init ran the down half of a migration"+firstOf(s.down)+remedy)
+	if s.ignored != nil {
+		warnings = append(warnings, "--init ignored "+pgsql.Printable(strings.Join(s.ignored, ", "))+
+			"; the name of a script must end in .sql or .sql.gz")
 	}
 	if s.nested != nil {
-		warnings = append(warnings, "--init does not run the scripts in subdirectories"+firstOf(s.nested)+remedy)
+		warnings = append(warnings, "--init does not run the scripts in subdirectories"+firstOf(s.nested)+
+			`; omit --init, and run your migration tool first, as in "seqd run -- sh -c 'MIGRATE && TEST'"`)
 	}
 
 	return warnings

@@ -44,9 +44,11 @@ func startServer(flags []string, password string, requested []string, out io.Wri
 	}, flags)...)
 
 	// The flags and the password are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
+	// The scripts of --init need PGOPTIONS.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
-		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") ||
-			strings.HasPrefix(entry, "NOTIFY_SOCKET=")
+		name, _, _ := strings.Cut(entry, "=")
+		return strings.HasPrefix(strings.ToUpper(name), "SEQD_") || name == "NOTIFY_SOCKET" ||
+			(strings.HasPrefix(name, "PG") && name != "PGOPTIONS")
 	})
 	cmd.Env = append(cmd.Env, config.TemporaryPasswordVariable+"="+password)
 
