@@ -160,27 +160,17 @@ const (
 // Hangup flushes the output, closes the connection and releases its resources. It must be called by the goroutine
 // that reads from the connection. The Conn cannot be used afterward.
 //
-// After an invalid header, the client is probably still sending. Closing a socket with unread input makes the
-// kernel reset the connection, and the client may then lose the error message. To avoid that, Hangup first closes
-// only the write side, and then discards input until the limit lingerTime or lingerBytes is reached.
-//
-// A rejected message may be followed by the rest of a pipeline or a COPY, which the client sends before it looks for a
-// response. Only a time limit applies to that input.
+// After an invalid header or a rejected message, the client is probably still sending. Closing a socket with unread
+// input makes the kernel reset the connection, and the client may then lose the error message. To avoid that, Hangup
+// first closes only the write side, and discards input for a while.
 func (c *Conn) Hangup() error {
 	err := c.Flush()
 	if err == nil {
 		c.sendCloseNotify()
 	}
 
-	wait, limit := lingerTime, int64(lingerBytes)
-	if c.rejected {
-		wait, limit = discardChunkTimeout, math.MaxInt64
-	}
-
-	half, ok := c.net.(interface{ CloseWrite() error })
-	if ok && (c.desynced || c.rejected) && err == nil && half.CloseWrite() == nil {
-		_ = c.net.SetReadDeadline(time.Now().Add(wait))
-		_, _ = io.CopyN(io.Discard, c.net, limit) // stops at EOF, the deadline or the size limit; none is an error
+	if err == nil && (c.desynced || c.rejected) {
+		c.linger()
 	}
 
 	c.in.release()
@@ -190,6 +180,22 @@ func (c *Conn) Hangup() error {
 	}
 
 	return err
+}
+
+// linger closes the write side, and discards input until EOF or a limit.
+func (c *Conn) linger() {
+	half, ok := c.net.(interface{ CloseWrite() error })
+	halfClosed := ok && half.CloseWrite() == nil
+
+	wait, limit := lingerTime, int64(lingerBytes)
+	if c.rejected { // The client may send the whole rest of a pipeline or a COPY before it looks for a response.
+		wait, limit = discardChunkTimeout, math.MaxInt64
+	} else if !halfClosed {
+		return
+	}
+
+	_ = c.net.SetReadDeadline(time.Now().Add(wait))
+	_, _ = io.CopyN(io.Discard, c.net, limit) // stops at EOF, the deadline or the size limit; none is an error
 }
 
 // IsTimeout reports whether err means that Receive was stopped by a deadline or by Interrupt.
