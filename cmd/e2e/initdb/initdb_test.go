@@ -79,6 +79,16 @@ func TestFailureKeepsNothing(t *testing.T) {
 	s.await("ready:").expect("", password, "select nextval('s')", "2")
 }
 
+// TestConnectionClosesDuringCopy checks that the script stops with the server's error. The COPY has no end marker,
+// which would be the error if its remaining rows were read.
+func TestConnectionClosesDuringCopy(t *testing.T) {
+	t.Parallel()
+
+	script := "create table t (v text);\ncopy t from stdin;\n" + strings.Repeat("row\n", 1<<20)
+	start(t, "", "--ephemeral", "--max-message-size=4KiB", "--init", files(t, map[string]string{"1.sql": script})).
+		exits(1, "1.sql:2: FATAL: message of", "raise --max-message-size")
+}
+
 // TestEphemeralServerRunsScripts checks that clients are rejected until the scripts have finished.
 func TestEphemeralServerRunsScripts(t *testing.T) {
 	testskip.Slow(t, testskip.MoreCases)

@@ -79,8 +79,8 @@ func TestMigrationDirectories(t *testing.T) {
 	}{
 		"goose": {files: map[string]string{"1.sql": goose}, fails: true,
 			want: "db/1.sql:4: the comment on line 3 begins a down migration"},
-		"included": {files: map[string]string{"all.sql": "\\set ON_ERROR_STOP off\n\\ir parts/1.sql", "parts/1.sql": goose},
-			fails: true, want: "db/parts/1.sql:4: the comment on line 3"},
+		"included": {files: map[string]string{"all.sql": "\\set ON_ERROR_STOP off\n\\ir a/1.sql", "a/1.sql": goose},
+			fails: true, want: "db/a/1.sql:4: the comment on line 3"},
 		"no up file": {files: map[string]string{"1.up.sql": up, "2.down.sql": down}, fails: true,
 			want: "db/2.down.sql:1: the file's name marks it as a down migration"},
 		"versions": {files: map[string]string{"V2__a.sql": down, "V10__b.sql": up}, fails: true,
@@ -94,7 +94,8 @@ func TestMigrationDirectories(t *testing.T) {
 			want: "does not run the scripts in subdirectories (directory=db example=db/1/migration.sql)"},
 		"Maven": {files: map[string]string{"main/resources/db/migration/V1__users.sql": up}, want: "in subdirectories"},
 
-		"empty down half": {files: map[string]string{"1.sql": "-- migrate:up\n" + up + "-- migrate:down\n"}, created: true},
+		"empty down half": {files: map[string]string{"1.sql": "-- migrate:up\n" + up + "-- migrate:down\n"},
+			created: true},
 		"empty down file": {files: map[string]string{"2.down.sql": "-- Nothing.\n", "1.sql": up}, created: true},
 		"golang-migrate":  {files: map[string]string{"1.down.sql": "DROP TABLE users", "1.up.sql": up}, created: true},
 		"yoyo":            {files: map[string]string{"1.rollback.sql": "DROP TABLE users", "1.sql": up}, created: true},

@@ -177,12 +177,13 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 	case st.copyIn:
 		rows := &copyData{script: script, strict: s.RejectTruncated}
 		tag, err = s.conn.CopyFrom(ctx, rows, st.sql)
+		if err != nil && (ctx.Err() != nil || s.conn.IsClosed()) {
+			return s.describe(err) // A goroutine of CopyFrom may still be reading the rows.
+		}
 
-		if ctx.Err() == nil {
-			// Skip the rows that a failed COPY has not read, so that they are not run as SQL.
-			if _, failed := io.Copy(io.Discard, rows); failed != nil {
-				return failed
-			}
+		// Skip the rows that a failed COPY has not read, so that they are not run as SQL.
+		if _, failed := io.Copy(io.Discard, rows); failed != nil {
+			return failed
 		}
 
 		s.warn(st.line, rows.warning)

@@ -3,6 +3,8 @@ package initdb
 import (
 	"strings"
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv"
 )
 
 func TestOrder(t *testing.T) {
