@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"sync"
@@ -38,6 +39,7 @@ type Conn struct {
 	oversize bool              // the last message was larger than largeBuffer; see dropLargeMessage
 
 	desynced bool // an invalid header was received, so the start of the next message is unknown
+	rejected bool // a message has exceeded a limit, and was read to its end
 
 	woken     atomic.Bool // set by Wake; cleared when Conn.Next returns because of that call
 	deadlines struct {
@@ -65,7 +67,7 @@ type Owner = interface {
 	// also called with 0 before each further part of a large message is read.
 	BeforeWait(buffered int)
 	// ReserveInput is called with the new size of the input buffer each time the buffer grows for a large message,
-	// and with 0 when the buffer is released. If it returns an error, the message is discarded.
+	// and with 0 when the buffer is released. If it returns an error, the message is discarded, and Receive fails.
 	ReserveInput(bytes int) error
 }
 
@@ -158,20 +160,17 @@ const (
 // Hangup flushes the output, closes the connection and releases its resources. It must be called by the goroutine
 // that reads from the connection. The Conn cannot be used afterward.
 //
-// After an invalid header, the client is probably still sending. Closing a socket with unread input makes the
-// kernel reset the connection, and the client may then lose the error message. To avoid that, Hangup first closes
-// only the write side, and then discards input until the limit lingerTime or lingerBytes is reached.
+// After an invalid header or a rejected message, the client is probably still sending. Closing a socket with unread
+// input makes the kernel reset the connection, and the client may then lose the error message. To avoid that, Hangup
+// first closes only the write side, and discards input for a while.
 func (c *Conn) Hangup() error {
 	err := c.Flush()
 	if err == nil {
 		c.sendCloseNotify()
 	}
 
-	half, ok := c.net.(interface{ CloseWrite() error })
-	if ok && c.desynced && err == nil && half.CloseWrite() == nil {
-		_ = c.net.SetReadDeadline(time.Now().Add(lingerTime))
-		// stops at EOF, the deadline or the size limit; none is an error
-		_, _ = io.CopyN(io.Discard, c.net, lingerBytes)
+	if err == nil && (c.desynced || c.rejected) {
+		c.linger()
 	}
 
 	c.in.release()
@@ -181,6 +180,22 @@ func (c *Conn) Hangup() error {
 	}
 
 	return err
+}
+
+// linger closes the write side, and discards input until EOF or a limit.
+func (c *Conn) linger() {
+	half, ok := c.net.(interface{ CloseWrite() error })
+	halfClosed := ok && half.CloseWrite() == nil
+
+	wait, limit := lingerTime, int64(lingerBytes)
+	if c.rejected { // The client may send the whole rest of a pipeline or a COPY before it looks for a response.
+		wait, limit = discardChunkTimeout, math.MaxInt64
+	} else if !halfClosed {
+		return
+	}
+
+	_ = c.net.SetReadDeadline(time.Now().Add(wait))
+	_, _ = io.CopyN(io.Discard, c.net, limit) // stops at EOF, the deadline or the size limit; none is an error
 }
 
 // IsTimeout reports whether err means that Receive was stopped by a deadline or by Interrupt.

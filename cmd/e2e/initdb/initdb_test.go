@@ -22,6 +22,7 @@ func TestInitializesOnce(t *testing.T) {
 		"rows.inc":    "copy t (v) from stdin;\nc\n\\.\n",
 		"2.sql.gz":    "\\restrict key\n\\connect -reuse-previous=on \"dbname='other db'\"\ncreate sequence s start 7;\n\\unrestrict key\n",
 		".hidden.sql": "not SQL",
+		"3.SQL":       "not SQL",
 	})
 
 	file := filepath.Join(files(t, map[string]string{"password": password + "\r\n"}), "password")
@@ -29,7 +30,7 @@ func TestInitializesOnce(t *testing.T) {
 		"--database", "ids", "--init", scripts,
 		"--set", "log_statement=all", "--set", "timezone=Asia/Tokyo"}
 	const app = "user=App dbname=ids"
-	created := initialize(t, "", args...).await("ignoring file")
+	created := initialize(t, "", args...).await("3.SQL")
 	s := start(t, "", args...).await("ready:")
 	s.expect(app, "", "select 1", "28P01")
 	s.expect(app, "wrong", "select 1", "28P01")
@@ -76,6 +77,16 @@ func TestFailureKeepsNothing(t *testing.T) {
 
 	s := startNew(t, password, "--data-dir", data, "--init", files(t, map[string]string{"1.sql": first}))
 	s.await("ready:").expect("", password, "select nextval('s')", "2")
+}
+
+// TestConnectionClosesDuringCopy checks that the script stops with the server's error. The COPY has no end marker,
+// which would be the error if its remaining rows were read.
+func TestConnectionClosesDuringCopy(t *testing.T) {
+	t.Parallel()
+
+	script := "create table t (v text);\ncopy t from stdin;\n" + strings.Repeat("row\n", 1<<20)
+	start(t, "", "--ephemeral", "--max-message-size=4KiB", "--init", files(t, map[string]string{"1.sql": script})).
+		exits(1, "1.sql:2: FATAL: message of", "raise --max-message-size")
 }
 
 // TestEphemeralServerRunsScripts checks that clients are rejected until the scripts have finished.
