@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"seqd/engine/acl"
+	"seqd/engine/locale"
 )
 
 // DatabaseInfo is a row of pg_database. The encoding is not stored, because it is always UTF8.
@@ -19,6 +20,15 @@ type DatabaseInfo struct {
 	// Collate and Ctype are LC_COLLATE and LC_CTYPE, or "" for the C locale. They never change. Collate is only
 	// displayed, because strings are always sorted by code point.
 	Collate, Ctype string
+}
+
+// CollateName returns the LC_COLLATE to show. The stored name can be one whose order the database does not have, and
+// which CREATE DATABASE would reject in its dump.
+func (d *DatabaseInfo) CollateName() string {
+	if d.Collate == "" || !locale.HasOrder(d.Collate) {
+		return "C"
+	}
+	return d.Collate
 }
 
 // UnicodeCase reports whether case conversion and character classes cover all of Unicode instead of only ASCII.

@@ -3,7 +3,6 @@
 package locale
 
 import (
-	"errors"
 	"regexp"
 	"strings"
 )
@@ -13,58 +12,22 @@ const Unicode = "C.UTF-8"
 
 // Stored returns a name as the catalog stores it, which is "" for the C locale.
 func Stored(name string) string {
-	switch name {
-	case "C", "POSIX":
+	if name == "C" || name == "POSIX" {
 		return ""
-	case "PG_UNICODE_FAST": // A dump would write this name as LC_CTYPE, where it is invalid.
-		return Unicode
 	}
-
 	return name
 }
 
-// Collate returns the LC_COLLATE that a database gets if it requests the given one. The second result is false if
-// seqd does not have the requested sort order.
-func Collate(name string) (stored string, supported bool) {
-	name = Stored(name)
-	if name == "" || Equal(name, Unicode) {
-		return name, true
-	}
-	return "", false
-}
+// unicodeName matches the spellings of Unicode.
+var unicodeName = regexp.MustCompile(`^C\.(?i:utf-?8)$`)
 
-// Ctype returns the LC_CTYPE that a database gets if it requests the given one. The second result is false if seqd
-// does not have the requested case conversion.
-func Ctype(name string) (stored string, supported bool) {
-	if strings.HasPrefix(name, "tr_") || strings.HasPrefix(name, "az_") {
-		return Unicode, false
-	}
-	return Stored(name), true
-}
+// HasOrder reports whether seqd sorts strings as a locale of the C library does.
+func HasOrder(name string) bool { return Stored(name) == "" || unicodeName.MatchString(name) }
 
-// Equal reports whether two names denote the same locale, as en_US.utf8 and en_US.UTF-8 do.
-func Equal(a, b string) bool { return canonical(a) == canonical(b) }
-
-// canonical removes the encoding UTF-8 from a name. C.UTF-8 becomes "c", and C becomes "", so they still differ.
-func canonical(name string) string {
-	return strings.ToLower(utf8Suffix.ReplaceAllString(Stored(name), "$1"))
-}
-
-var (
-	utf8Suffix = regexp.MustCompile(`(?i)\.utf-?8(@|$)`)
-	// libcName matches the form language_TERRITORY.encoding@modifier. Its group is the encoding with its dot.
-	libcName = regexp.MustCompile(`^(?:C|[a-z]{2,3}_[A-Z]{2})(\.[\w-]+)?(?:@[a-z]+)?$`)
-)
-
-// Check returns an error if a name does not have the form of a C library's locale for UTF-8.
-func Check(name string) error {
-	switch m := libcName.FindStringSubmatch(name); {
-	case name == "POSIX":
-	case m == nil:
-		return errors.New("invalid locale name; use C, C.UTF-8, or a name such as en_US.UTF-8")
-	case m[1] != "" && !utf8Suffix.MatchString(m[1]):
-		return errors.New("seqd supports only the encoding UTF-8; use a name such as en_US.UTF-8")
-	}
-
-	return nil
+// HasCase reports whether seqd converts case as a locale does. Turkish and Azerbaijani have their own rules for the
+// letter i, and PG_UNICODE_FAST can convert one letter to several, such as ß to SS.
+//
+// The result must be true for every LC_CTYPE that an existing database can have, so that its dump loads.
+func HasCase(name string) bool {
+	return !strings.HasPrefix(name, "tr_") && !strings.HasPrefix(name, "az_") && name != "PG_UNICODE_FAST"
 }

@@ -5,36 +5,18 @@ import (
 	"testing"
 )
 
-func TestCheck(t *testing.T) {
-	for _, name := range strings.Fields(
-		"C POSIX C.UTF-8 C.utf8 en_US en_US.utf8 en_US.UTF-8 en_US.UTF8 fil_PH.utf-8 sr_RS.UTF-8@latin") {
-		if err := Check(name); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-
-	for _, name := range []string{"", "c", "UTF-8", "english", "en-US", "en_us.UTF-8",
-		"en_US.UTF-16", "de_DE.ISO-8859-1", "en_US.UTF-8 UTF-8", "C\n"} {
-		if Check(name) == nil {
-			t.Errorf("%q is accepted", name)
-		}
-	}
-}
-
-func TestEqual(t *testing.T) {
-	groups := [][]string{
-		{"", "C", "POSIX"},
-		{"C.UTF-8", "C.utf8"},
-		{"en_US.UTF-8", "en_US.utf8", "en_US"},
-		{"sr_RS.utf8"},
-		{"sr_RS.utf8@latin", "sr_RS@latin"},
-	}
-	for i, group := range groups {
-		for j, other := range groups {
-			for _, name := range group {
-				if got := Equal(name, other[0]); got != (i == j) {
-					t.Errorf("Equal(%q, %q) = %t", name, other[0], got)
-				}
+func TestSupport(t *testing.T) {
+	for _, c := range []struct {
+		names             string
+		hasOrder, hasCase bool
+	}{
+		{"C POSIX C.UTF-8 C.utf8 C.UTF8 C.utf-8", true, true},
+		{"en_US en_US.utf8 sr_RS.UTF-8@latin English_USA.1252 c UTF-8 C.ISO-8859-1 C.UTF-8@x", false, true},
+		{"tr_TR.UTF-8 az_AZ PG_UNICODE_FAST", false, false},
+	} {
+		for name := range strings.FieldsSeq(c.names) {
+			if HasOrder(name) != c.hasOrder || HasCase(name) != c.hasCase {
+				t.Errorf("%s: HasOrder = %t, HasCase = %t", name, HasOrder(name), HasCase(name))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 )
@@ -518,6 +519,11 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 		got, err := s.inClause(kindIndex).expr(x)
 		if err != nil {
 			return want, err
+		}
+		if e.Collation != nil {
+			if _, err := namespace.ResolveCollation(e.Collation, got.typ(), s.a.s); err != nil {
+				return want, err.At(int(c.ElementsPos))
+			}
 		}
 
 		if column, ok := got.(*columnExpr); ok && column.slot < m.table.slot+m.table.width {

@@ -84,7 +84,7 @@ func databases(env Env, list []*engine.Database) Rows {
 			oid(SessionDatabase(env, d.OID, part == 1)), text(name), oid(d.Owner), num(utf8), char('c'),
 			flag(d.IsTemplate), flag(d.AllowConnections),
 			num(int64(d.ConnectionLimit)), num(717), num(1), num(defaultTablespace),
-			text(cmp.Or(d.Collate, "C")), text(cmp.Or(d.Ctype, "C")), null, null, ACL(env.Catalog(), d.ACL),
+			text(d.CollateName()), text(cmp.Or(d.Ctype, "C")), null, null, ACL(env.Catalog(), d.ACL),
 		})
 		return true
 	})
