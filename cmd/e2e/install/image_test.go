@@ -87,7 +87,7 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	c.awaitLog(postgresReady, 2).await(c.healthy)
 	url := "postgresql://test:secret@" + lab.Addr(0) + ":5432/ids"
 	expectQuery(t, url, "select nextval('orders') || current_setting('max_connections')", "value 100077")
-	expectQuery(t, url, "select upper('é') || current_setting('lc_ctype')", "value Éen_US.utf8")
+	expectQuery(t, url, "select upper('é') || current_setting('lc_ctype')", "value ÉC.UTF-8")
 	expectQuery(t, strings.Replace(url, "secret", "wrong", 1), "select 1", "28P01")
 
 	// Health checks, and the probes of Testcontainers.

@@ -12,19 +12,15 @@ import (
 	"seqd/protocol/charset"
 )
 
-const (
-	// imageLocale is the value of LANG in the postgres image.
-	imageLocale = "en_US.utf8"
-	initdbArgs  = "POSTGRES_INITDB_ARGS"
-)
+const initdbArgs = "POSTGRES_INITDB_ARGS"
 
 // initdbOptions lists the options of initdb that translateLocale handles. Each takes a value.
 var initdbOptions = []string{
 	"--locale", "--lc-ctype", "--lc-collate", "--encoding", "--locale-provider", "--icu-locale", "--builtin-locale",
 }
 
-// translateLocale gives a new cluster the locale that initdb chooses in the postgres image. It never fails, because
-// LANG and the LC_ variables can be meant for other programs.
+// translateLocale passes on the locale that initdb would choose in the postgres image, with C.UTF-8 as the default. It
+// never fails. seqd rejects an unsupported locale when it creates a cluster, so an existing one still starts.
 func (t *translator) translateLocale() {
 	options := t.parseInitdbArgs()
 	if name := options["--encoding"]; name != "" && charset.Find(name) != charset.UTF8 {
@@ -41,42 +37,27 @@ func (t *translator) translateLocale() {
 
 	ctype := cmp.Or(options["--lc-ctype"], options["--locale"], t.get("LC_ALL"), t.get("LC_CTYPE"), t.get("LANG"))
 	collate := cmp.Or(options["--lc-collate"], options["--locale"], t.get("LC_ALL"), t.get("LC_COLLATE"), t.get("LANG"))
-	provider := cmp.Or(options["--locale-provider"], "libc")
-	for _, other := range []string{"builtin", "icu"} {
-		if option := "--" + other + "-locale"; options[option] != "" && provider != other {
-			t.note("ignoring %s in %s, because it requires --locale-provider=%s", option, initdbArgs, other)
-		}
-	}
-
-	switch provider {
-	case "libc":
-	case "builtin":
-		ctype = cmp.Or(locale.Stored(cmp.Or(options["--builtin-locale"], options["--locale"], locale.Unicode)), "C")
+	switch provider := cmp.Or(options["--locale-provider"], "libc"); {
+	case provider == "builtin" || options["--builtin-locale"] != "":
+		ctype = cmp.Or(options["--builtin-locale"], options["--locale"], locale.Unicode)
 		collate = ctype
-	case "icu":
-		t.note("ignoring the rules of ICU, because seqd sorts strings by code point, and converts case as the locale %s does",
-			locale.Unicode)
-		if ctype != "" && (locale.Stored(ctype) == "" || locale.Check(ctype) != nil) {
-			ctype = locale.Unicode // ICU covers all of Unicode with any LC_CTYPE.
-		}
-		collate = ctype
-	default:
-		t.note("ignoring the unknown locale provider %q in %s", provider, initdbArgs)
+	case provider != "libc" || options["--icu-locale"] != "":
+		// No ICU locale sorts by code point, not even C. PostgreSQL names ICU's collations in this way.
+		collate = cmp.Or(options["--icu-locale"], options["--locale"], "und") + "-x-icu"
 	}
 
-	// The server itself logs that it lacks the sort order of its locale.
-	if _, sorts := locale.Collate(collate); !sorts && !locale.Equal(collate, cmp.Or(ctype, imageLocale)) {
-		t.note("ignoring the sort order of the locale %q, because seqd sorts strings by code point", collate)
-	}
-
-	if err := locale.Check(ctype); err == nil {
+	switch {
+	case !locale.HasOrder(collate):
+		t.set("SEQD_LOCALE", collate)
+	case !locale.HasCase(ctype):
 		t.set("SEQD_LOCALE", ctype)
-		return
-	} else if ctype != "" {
-		t.note("ignoring the locale %q: %v", ctype, err)
+	case ctype == "":
+		t.set("SEQD_IMAGE_LOCALE", locale.Unicode)
+	case locale.Stored(ctype) == "":
+		t.set("SEQD_LOCALE", "C")
+	default:
+		t.set("SEQD_LOCALE", locale.Unicode) // It converts case as the requested locale does.
 	}
-
-	t.set("SEQD_IMAGE_LOCALE", imageLocale)
 }
 
 // parseInitdbArgs returns the values of initdbOptions in POSTGRES_INITDB_ARGS. It adds a note for each other option,

@@ -9,7 +9,7 @@ import (
 )
 
 func TestLocale(t *testing.T) {
-	const standard = "default en_US.utf8"
+	const standard = "default C.UTF-8"
 	for _, c := range []struct {
 		env, initdb string
 		want        string // SEQD_LOCALE, or "default" and SEQD_IMAGE_LOCALE.
@@ -20,11 +20,14 @@ func TestLocale(t *testing.T) {
 		// The environment.
 		{env: "LANG=de_DE.utf8", want: "de_DE.utf8"},
 		{env: "LANG=C LC_CTYPE=C.UTF-8", want: "C.UTF-8"},
-		{env: "LANG=de_DE.utf8 LC_CTYPE=C.UTF-8 LC_COLLATE=fr_FR LC_ALL=POSIX", want: "POSIX"},
+		{env: "LANG=de_DE.utf8 LC_CTYPE=C.UTF-8 LC_COLLATE=fr_FR LC_ALL=POSIX", want: "C"},
 		{env: "LC_COLLATE=C", want: standard},
-		{env: "LC_COLLATE=en_US.UTF-8", want: standard},
-		{env: "LC_COLLATE=sv_SE.utf8", want: standard, note: "sort order"},
-		{env: "LC_CTYPE=UTF-8", want: standard, note: "invalid locale name"},
+		{env: "LC_COLLATE=en_US.UTF-8", want: "en_US.UTF-8"},
+		{env: "LANG=C.UTF-8 LC_COLLATE=sv_SE.utf8", want: "sv_SE.utf8"},
+		{env: "LANG=de_DE.utf8 LC_COLLATE=C", want: "C.UTF-8"},
+		{env: "LANG=de_DE.utf8 LC_ALL=C.utf8", want: "C.UTF-8"},
+		{env: "LANG=tr_TR.utf8 LC_COLLATE=C", want: "tr_TR.utf8"},
+		{env: "LC_CTYPE=UTF-8", want: "C.UTF-8"},
 		{env: "SEQD_LOCALE=C LANG=de_DE.utf8", initdb: "-E UTF8"},
 		{env: "SEQD_LOCALE=C", initdb: "--locale=de_DE.utf8", note: "SEQD_LOCALE is set"},
 		// Options.
@@ -34,10 +37,12 @@ func TestLocale(t *testing.T) {
 		{initdb: "--lc-ctype C.UTF-8 --locale=C -EUNICODE", want: "C.UTF-8"},
 		{initdb: "--locale=de_DE.utf8 --no-locale", want: "C"},
 		{initdb: "--lc-collate=C --locale-provider=libc", want: standard},
-		{initdb: "--locale-provider builtin --builtin-locale PG_UNICODE_FAST", want: "C.UTF-8"},
+		{initdb: "--locale-provider builtin --builtin-locale PG_UNICODE_FAST", want: "PG_UNICODE_FAST"},
+		{initdb: "--locale-provider=builtin --builtin-locale=C.UTF-8 --locale=en_US.utf8", want: "C.UTF-8"},
+		{initdb: "--lc-collate=C --lc-ctype=en_US.UTF-8", want: "C.UTF-8"},
 		{env: "LANG=de_DE.utf8", initdb: "--locale-provider=builtin --locale=C", want: "C"},
-		{initdb: "--locale-provider=icu --icu-locale=de-DE", want: standard, note: "rules of ICU"},
-		{initdb: "--locale-provider=icu --icu-locale=und --locale=C", want: "C.UTF-8", note: "rules of ICU"},
+		{initdb: "--locale-provider=icu --icu-locale=de-DE", want: "de-DE-x-icu"},
+		{initdb: "--locale-provider=icu --locale=C", want: "C-x-icu"},
 		// Shell syntax.
 		{initdb: `--locale="de_DE".'utf8' \` + "\n" + ` "--encoding" UTF\8 # --no-locale`, want: "de_DE.utf8"},
 		{env: "L=de_DE", initdb: "--locale=${L}.utf8", want: "de_DE.utf8"},
@@ -48,10 +53,10 @@ func TestLocale(t *testing.T) {
 		{initdb: "--pwfile=<(echo secret) --locale=C", want: "C", note: "ignoring --pwfile in"},
 		{initdb: "--no-locale stray", want: "C", note: "ignoring stray"},
 		{initdb: "--locale", want: standard, note: "no value"},
-		{initdb: "--locale=de_DE.ISO-8859-1", want: standard, note: "only the encoding UTF-8"},
+		{initdb: "--locale=de_DE.ISO-8859-1", want: "de_DE.ISO-8859-1"},
 		{initdb: "-E SQL_ASCII", want: standard, note: "all databases use UTF8"},
-		{initdb: "--icu-locale=de", want: standard, note: "requires --locale-provider=icu"},
-		{initdb: "--locale-provider=other", want: standard, note: "unknown locale provider"},
+		{initdb: "--icu-locale=de", want: "de-x-icu"},
+		{initdb: "--locale-provider=other", want: "und-x-icu"},
 		{initdb: "--locale='C", want: standard, note: "ignoring POSTGRES_INITDB_ARGS:"},
 		{initdb: "--locale=$(echo C)", want: standard, note: "ignoring POSTGRES_INITDB_ARGS:"},
 		{initdb: "--locale=${L:=C}", want: standard, note: "ignoring POSTGRES_INITDB_ARGS:"},

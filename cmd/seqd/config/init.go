@@ -38,7 +38,7 @@ type InitFlags struct {
 	PasswordFile string   `type:"path" placeholder:"FILE" help:"File with the superuser's password, which SEQD_PASSWORD can also set. All TCP clients then need a password. The passwords of an existing cluster are not changed."`
 	Superuser    string   `placeholder:"NAME" help:"Name of the superuser (default: postgres)."`
 	Database     string   `placeholder:"NAME" help:"Database to create, in which --init runs (default: postgres)."`
-	Locale       string   `placeholder:"NAME" help:"Default locale of databases (default: C). Any other, such as en_US.UTF-8, converts the case of all Unicode letters. Strings are always sorted by code point."`
+	Locale       string   `placeholder:"NAME" help:"Default locale of databases: C or C.UTF-8 (default: C). Both sort strings by code point. C.UTF-8 converts the case of all Unicode letters."`
 	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If one fails, no cluster is created."`
 
 	// ImageLocale is set by the container image when it replaces the postgres image. The user has not asked for it, so
@@ -67,14 +67,15 @@ func (f *InitFlags) Initializes() bool {
 // InitialLocale returns the name of a new cluster's locale, or "" for the default.
 func (f *InitFlags) InitialLocale() string { return cmp.Or(f.Locale, f.ImageLocale) }
 
-// validate checks the locale and reads the password.
-func (f *InitFlags) validate() error {
-	if name := f.InitialLocale(); name != "" {
-		if err := locale.Check(name); err != nil {
-			return fmt.Errorf("--locale %q: %w", name, err)
-		}
+// CheckLocale returns an error if a new cluster cannot have the locale. Validate does not call it, because a node of
+// an existing cluster must start with the settings that the cluster was created with.
+func (f *InitFlags) CheckLocale() error {
+	if name := f.InitialLocale(); !locale.HasOrder(name) {
+		return &UsageError{Err: fmt.Errorf("seqd does not support the locale %q, because it has no rules for languages. "+
+			"To sort strings by code point, and convert the case of all Unicode letters, "+
+			"set --locale (in a container, SEQD_LOCALE) to %s", name, locale.Unicode)}
 	}
-	return f.readPassword()
+	return nil
 }
 
 // SuperuserName returns --superuser or its default.

@@ -91,7 +91,6 @@ func TestInitValidation(t *testing.T) {
 		{"ephemeral: off\nids: ordinary", "", ""},
 		{"", "--force", "unknown flag"},
 		{"", "--if-not-exists", "unknown flag"},
-		{"", "--locale english", "invalid locale name"},
 		{"node-id: a b", "", "line 1: --node-id"},
 
 		// The waiting server may have the flags that these need.

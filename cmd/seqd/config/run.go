@@ -33,7 +33,7 @@ type Run struct {
 	Init      []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run first, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several."`
 	Database  string   `placeholder:"NAME" help:"Database to create, in which --init and the command run (default: postgres). The default is renamed to seqd_run if a variable or a .env file has part of an address, such as DB_HOST."`
 	Superuser string   `placeholder:"NAME" help:"Name of the superuser (default: postgres)."`
-	Locale    string   `placeholder:"NAME" help:"Default locale of databases, such as en_US.UTF-8 (default: C)."`
+	Locale    string   `placeholder:"NAME" help:"Default locale of databases: C or C.UTF-8 (default: C)."`
 	Set       []string `sep:"none" placeholder:"NAME=VALUE" help:"Default of a session parameter, such as timezone=UTC. Repeat the flag for each parameter. With log_statement=all, the statements are shown on standard error."`
 
 	TestFlags   `embed:""`

@@ -61,6 +61,10 @@ func InitialState(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (
 // initialize runs package initdb on a temporary in-memory server that has no ports, and returns that server's final
 // state. Clients and other nodes therefore never see a partly initialized cluster.
 func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*node.State, error) {
+	if err := cfg.CheckLocale(); err != nil {
+		return nil, err
+	}
+
 	scratch := *cfg
 	scratch.Ephemeral = true
 	scratch.ClusterFlags = config.ClusterFlags{}
@@ -74,7 +78,7 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 
 	broken := make(chan error, 1)
 	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil,
-		nodeHooks{initialState: emptyCluster(cfg.InitialLocale(), logger)})
+		nodeHooks{initialState: emptyCluster(cfg.InitialLocale())})
 	if err != nil {
 		return nil, err
 	}

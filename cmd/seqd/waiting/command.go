@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/config"
+	"seqd/engine/locale"
 	"seqd/protocol/connstring"
 	"seqd/protocol/phrase"
 	"seqd/raftfsm/node/storage"
@@ -61,7 +62,11 @@ func flags(c *config.Serve, command string) (words []string) {
 
 	add("superuser", c.Superuser)
 	add("database", c.Database)
-	add("locale", c.Locale)
+	if c.CheckLocale() == nil {
+		add("locale", c.Locale)
+	} else {
+		add("locale", locale.Unicode) // See BeforeInit.
+	}
 	add("password-file", reusablePasswordFile(c))
 	for _, path := range absolute(c.Init) {
 		add("init", path)
@@ -81,6 +86,8 @@ func BeforeInit(c *config.Serve) string {
 	switch {
 	case c.ExistingCluster:
 		return "restart this server without existing-cluster"
+	case c.CheckLocale() != nil:
+		return "restart this server with --locale " + locale.Unicode + ", because seqd does not support its locale"
 	case oneTerminal && c.Password != "" && reusablePasswordFile(c) == "":
 		return "keep this server running so that it can pass on its password"
 	}
