@@ -157,10 +157,11 @@ type RangeFunction struct {
 
 // ColumnDef is a column in the column definition list of a function that returns record.
 type ColumnDef struct {
-	Name      string
-	Type      TypeName
-	Collation []string
-	Pos       Pos
+	Name       string
+	Type       TypeName
+	Collation  []string
+	CollatePos Pos
+	Pos        Pos
 }
 
 // RangeSubselect is a subquery (or VALUES) in FROM.

@@ -114,8 +114,9 @@ func (p *parser) columnDefs(first *ColumnDef) (defs []ColumnDef) {
 		}
 
 		d.Type = p.typeName()
-		if p.got(kwCollate) {
+		if pos := p.tok.pos; p.got(kwCollate) {
 			d.Collation = p.anyName()
+			d.CollatePos = pos
 		}
 
 		defs = append(defs, d)

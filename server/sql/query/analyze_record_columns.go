@@ -72,10 +72,8 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 
 		typ := declared.Type
 		mod := declared.Typmod
-		if d.Collation != nil {
-			if _, err := namespace.ResolveCollation(d.Collation, typ, s.a.s); err != nil {
-				return err.At(int(d.Pos))
-			}
+		if err := s.a.checkCollation(d.Collation, typ, d.CollatePos); err != nil {
+			return err
 		}
 		if c.user != nil {
 			c.user.defineResult(s.a.s, d.Name, declared)

@@ -6,7 +6,6 @@ import (
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 )
@@ -520,10 +519,8 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 		if err != nil {
 			return want, err
 		}
-		if e.Collation != nil {
-			if _, err := namespace.ResolveCollation(e.Collation, got.typ(), s.a.s); err != nil {
-				return want, err.At(int(c.ElementsPos))
-			}
+		if err := s.a.checkCollation(e.Collation, got.typ(), c.ElementsPos); err != nil {
+			return want, err
 		}
 
 		if column, ok := got.(*columnExpr); ok && column.slot < m.table.slot+m.table.width {
