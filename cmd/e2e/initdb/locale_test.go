@@ -75,7 +75,7 @@ func TestUnsupportedLocale(t *testing.T) {
 	data := t.TempDir()
 	start(t, "", "init", "--data-dir", data, "--locale=en_US.UTF-8").exits(2, localeHint)
 	start(t, "", "--ephemeral", "--locale=english").exits(2, localeHint)
-	start(t, "", "run", "--locale=en_US.UTF-8", "--", "true").exits(2, localeHint)
+	start(t, "", "run", "--locale=en_US.UTF-8", "--", "true").exits(125, localeHint)
 
 	waiting := start(t, "", "--data-dir", data, "--locale=en_US.UTF-8").await("restart this server with --locale C.UTF-8")
 	start(t, "", "init", "--data-dir", data).exits(2, localeHint)
@@ -103,13 +103,15 @@ func TestLocaleInDump(t *testing.T) {
 	t.Parallel()
 	pgserver.Require(t)
 
-	// Release 1.1.0 has stored LOCALE 'en_US.UTF-8' in this form.
-	source := start(t, "", "--ephemeral").await("ready:")
-	source.expect("", "", "create database app lc_collate 'C' lc_ctype 'en_US.UTF-8'", "")
 	url := func(s *server) string { return "postgres://postgres@" + s.addr + "/postgres" }
 	load := func(s *server, options, script string) (string, error) {
 		return pgserver.Run(t, script, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", url(s)+options)
 	}
+
+	// Release 1.1.0 has stored LOCALE 'en_US.UTF-8' in this form.
+	source := start(t, "", "--ephemeral").await("ready:")
+	_, err := load(source, "", "create database app lc_collate 'C' lc_ctype 'en_US.UTF-8'")
+	must.OK(t, err)
 
 	all, err := pgserver.Run(t, "", "pg_dumpall", "-d", url(source))
 	must.OK(t, err)
