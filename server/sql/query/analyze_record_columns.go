@@ -72,6 +72,9 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 
 		typ := declared.Type
 		mod := declared.Typmod
+		if err := s.a.checkCollation(d.Collation, typ, d.CollatePos); err != nil {
+			return err
+		}
 		if c.user != nil {
 			c.user.defineResult(s.a.s, d.Name, declared)
 		}

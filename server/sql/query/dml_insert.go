@@ -519,6 +519,9 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 		if err != nil {
 			return want, err
 		}
+		if err := s.a.checkCollation(e.Collation, got.typ(), c.ElementsPos); err != nil {
+			return want, err
+		}
 
 		if column, ok := got.(*columnExpr); ok && column.slot < m.table.slot+m.table.width {
 			want.columns = append(want.columns, rel.columns[column.slot-m.table.slot].Attnum)
