@@ -13,7 +13,7 @@ import (
 //   - A transaction that asks for its ID gets a higher one than every transaction that had asked for its own and has
 //     committed a change. This holds across nodes and restarts.
 //   - A statement sees the rows of every transaction that its snapshot shows as finished. This holds only for the
-//     transactions of the same node, so the client of a cluster gets a warning.
+//     transactions of the same node, so the client of a cluster cannot get a snapshot.
 
 // transactionID implements sessionHooks. It returns the current transaction's ID, and assigns one if necessary.
 func (s *Session) transactionID() uint64 {
@@ -97,20 +97,19 @@ func (s *Session) snapshotTransactions() (*pgtypes.Snapshot, error) {
 	return s.catchUpTransactions()
 }
 
-// ShowTransactions implements query.Session. The warning is sent once per session, because a reader polls.
-func (e evaluator) ShowTransactions(finished *pgtypes.Snapshot) pgtypes.Snapshot {
+// ShowTransactions implements query.Session.
+func (e evaluator) ShowTransactions(finished *pgtypes.Snapshot) (pgtypes.Snapshot, error) {
 	s := e.s
-	if !s.warnedOfSnapshot && s.directory.Sessions.HasOtherNodes() {
-		s.warnedOfSnapshot = true
-		s.notice(sqlstate.Warningf(sqlstate.Warning,
-			"a transaction snapshot covers only the transactions of this node").
-			WithDetail("A transaction that is in progress on another node, such as a former leader, can appear finished. A reader that relies on the snapshot can miss its rows.").
-			WithHint("Connect the reader and all writers to the leader, with target_session_attrs=primary, and reconnect when the leader changes."))
+	if s.directory.Sessions.HasOtherNodes() {
+		return pgtypes.Snapshot{}, sqlstate.New(sqlstate.FeatureNotSupported,
+			"transaction snapshots are not supported in a cluster of several nodes").
+			WithDetail("A node knows only its own transactions, so one that is in progress on another node would appear finished.").
+			WithHint("To read an outbox table, delete or mark each row when you have processed it, instead of continuing after a transaction ID.")
 	}
 
 	shown := *finished
 	shown.Running = slices.DeleteFunc(slices.Sorted(slices.Values(shown.Running)), func(id uint64) bool {
 		return id == s.tx.id
 	})
-	return shown
+	return shown, nil
 }

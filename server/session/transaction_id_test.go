@@ -3,7 +3,6 @@ package session_test
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -45,24 +44,18 @@ func TestTransactionIDsAreStored(t *testing.T) {
 	}
 }
 
-// TestSnapshotWarnsInCluster checks that a session is warned once, and only if there are other nodes.
-func TestSnapshotWarnsInCluster(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
+// TestSnapshotFailsInCluster checks that only the current snapshot is rejected, and only if there are other nodes.
+func TestSnapshotFailsInCluster(t *testing.T) {
+	for nodes, want := range map[int]string{1: "", 3: "0A000"} {
 		s := startServer(t)
 		s.Directory.Sessions.Rank = func() (int, int) { return 0, nodes }
 
-		for _, function := range []string{"pg_current_snapshot", "txid_current_snapshot"} {
-			c := logIn(t, s.Pipe())
-			warnings := func(sql string) int {
-				return strings.Count(strings.Join(c.ask(query(sql)).other, "\n"), "only the transactions of this node")
-			}
-			if n := warnings("SELECT txid_current(), pg_snapshot_xmin('1:2:')"); n != 0 {
-				t.Errorf("%d nodes: %d warnings without a snapshot", nodes, n)
-			}
+		c := logIn(t, s.Pipe())
+		c.exec("SELECT txid_status(txid_current()), pg_snapshot_xmin('1:2:'), pg_export_snapshot()")
 
-			poll := "SELECT " + function + "() FROM generate_series(1, 3)"
-			if n := warnings(poll) + warnings(poll); n != min(nodes-1, 1) {
-				t.Errorf("%d nodes: %s sent %d warnings", nodes, function, n)
+		for _, function := range []string{"pg_current_snapshot", "txid_current_snapshot"} {
+			if got := c.ask(query("SELECT " + function + "()")); string(got.code) != want {
+				t.Errorf("%d nodes: %s gives SQLSTATE %q, want %q", nodes, function, got.code, want)
 			}
 		}
 	}

@@ -20,7 +20,9 @@ func init() {
 			if err != nil {
 				return Value{}, err
 			}
-			return pgtypes.NewText(s.ShowTransactions(seen).String()), nil
+
+			shown, err := s.ShowTransactions(seen)
+			return pgtypes.NewText(shown.String()), err
 		},
 		"pg_snapshot_xmin": func(_ Session, _ *Call, a []Value) (Value, error) {
 			return xid8(snapshotOf(a[0]).Min), nil
