@@ -27,17 +27,18 @@ func TestShuffledValuesMatchTheManual(t *testing.T) {
 // converted with the permutation of the epoch in which it was allocated. Any other one can repeat a value.
 func TestPermutationChangesDuringCall(t *testing.T) {
 	const start = 100_000_007 // Differs from the first position after the change.
-	create := fmt.Sprint("CREATE SEQUENCE s; ALTER SEQUENCE s ", nineDigits.options(), " ", start)
+	create := "CREATE SEQUENCE s; ALTER SEQUENCE s " + nineDigits.options()
+	restart := fmt.Sprint("; ALTER SEQUENCE s RESTART ", start)
 	addLabel := permutationChange{
-		create:      create,
-		change:      "ALTER SEQUENCE s RESTART; " + labelShuffled,
+		create:      create + restart,
+		change:      "ALTER SEQUENCE s " + tenDigits.options() + "; " + labelShuffled,
 		oldPosition: func(v int64) int64 { return v },
 		start:       start,
-		newRange:    nineDigits,
+		newRange:    tenDigits,
 	}
 
 	extendRange := permutationChange{
-		create:      create + "; " + labelShuffled,
+		create:      create + "; " + labelShuffled + restart,
 		change:      "ALTER SEQUENCE s " + tenDigits.options(),
 		oldPosition: nineDigits.position,
 		start:       start,

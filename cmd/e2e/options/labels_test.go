@@ -170,6 +170,7 @@ func TestPrivateSequences(t *testing.T) {
 		LABEL s 'values=shuffled secret=$SECRET'
 		SELECT nextval('s') => 397184439
 		ROLLBACK TO a; SELECT nextval('s'); ROLLBACK => 100000000
+		DROP SEQUENCE s; CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999 CACHE 10
 		BEGIN; ALTER SEQUENCE s RESTART
 		LABEL s 'values=shuffled secret=$SECRET'
 		SELECT nextval('s'); SAVEPOINT a => 397184439

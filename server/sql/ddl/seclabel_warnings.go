@@ -8,29 +8,12 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
 	"seqd/server/sql/seqlabel"
 )
 
 // maxMillisAhead is the time by which a new label can put a sequence ahead of the clock without a warning.
 const maxMillisAhead = 5000
-
-// warnAboutLabel sends the warnings for a valid label that changes the values of a sequence.
-func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) error {
-	switch {
-	case s.RestoringDump() || old.ValueOptions() == next.ValueOptions() || old.Values() == engine.ShuffledValues:
-	case next.Values() == engine.TimeValues:
-		s.warnAheadOfClock(next, lastValue)
-	case next.Values() == engine.ShuffledValues:
-		if err := s.warnUsedBeforeRestart(next); err != nil {
-			return err
-		}
-		return s.warnRowsInRange(next)
-	}
-
-	return nil
-}
 
 // warnDroppedOptions warns about the options that a statement removes without naming them.
 func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequenceLabel) {
@@ -79,35 +62,6 @@ func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition
 	s.Notice(w)
 }
 
-// warnUsedBeforeRestart warns if a newly shuffled sequence was used and then restarted, unless this transaction has
-// moved it to a range above the used values.
-func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
-	committed, ok := s.Changes().BaseSequence(seq.OID)
-	if !ok {
-		return nil
-	}
-
-	var overlaps bool
-	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
-		overlaps = seq.Params.Min <= p.Before.LastValue ||
-			(committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max)
-	} else if seq.Persistence != engine.Temporary {
-		overlaps, err = hasReturnedValues(s.Session, seq)
-	}
-
-	if overlaps {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning,
-			"shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).
-			WithDetail("The sequence can return any value from %d to %d.", seq.Params.Min, seq.Params.Max).
-			WithHint("Unless MINVALUE is above all existing IDs, " + newRangeHint))
-	}
-
-	return err
-}
-
-const newRangeHint = "roll back, or give the sequence a new range with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART, " +
-	"where n is above the current MAXVALUE and all existing IDs."
-
 // warnAheadOfClock warns if the position of a time-ordered sequence encodes a future time.
 func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
 	layout, _ := seq.TimeOrder()
@@ -118,47 +72,6 @@ func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
 			WithDetail("The sequence never moves backward. Until the clock catches up, its values are unique but do not encode the time of their allocation.").
 			WithHint("Set an earlier \"epoch\" or a larger \"shift\" with ALTER SEQUENCE ... SET. If another generator created the existing IDs, use the same epoch and shift as that generator."))
 	}
-}
-
-// warnRowsInRange warns if a column that a newly shuffled sequence fills already has a value in the sequence's range.
-// It reads only the tables that the current role owns, so that the warning reveals nothing about other tables.
-func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
-	for _, t := range s.tablesUsing(seq) {
-		if !s.Authority().Owns(s.CurrentRole().OID, t.Owner) {
-			continue
-		}
-		if err := s.LockTable(t.OID, engine.AccessShare); err != nil {
-			return err
-		}
-
-		t, ok := s.Database().TableByOID(t.OID) // The table may have changed during the wait.
-		if !ok {
-			continue
-		}
-
-		for i, c := range t.Columns {
-			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !s.fillsColumn(seq, t, i) {
-				continue
-			}
-
-			found, err := query.ColumnHasValueBetween(s.Evaluator(), t, int16(i+1), seq.Params.Min, seq.Params.Max)
-			if err != nil {
-				return err
-			}
-
-			if found {
-				s.Notice(sqlstate.Warningf(sqlstate.Warning,
-					"column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"",
-					c.Name, t.Name, seq.Name).
-					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.",
-						seq.Params.Min, seq.Params.Max).
-					WithHint("To prevent that, " + newRangeHint))
-				return nil
-			}
-		}
-	}
-
-	return nil
 }
 
 // warnShuffledKeys warns about the possible key columns that the statement has connected to a shuffled sequence, and
