@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -112,6 +113,31 @@ func TestShuffledKeyWarnings(t *testing.T) {
 		}
 
 		c.exec("RESET ALL; DROP TABLE IF EXISTS u, t")
+	}
+}
+
+// TestOrderForShuffledKeysFails checks the statement with which SQLAlchemy 2 asks for ascending keys.
+func TestOrderForShuffledKeysFails(t *testing.T) {
+	list := "(0, 0)"
+	for n := 1; n < 30; n++ { // Shuffled keys ascend with a probability of 1/30!.
+		list += fmt.Sprintf(", (%d, %[1]d)", n)
+	}
+
+	c := logIn(t, startServer(t).Pipe())
+	c.exec(`CREATE SEQUENCE s WITH (values = shuffled);
+		CREATE TABLE t (id bigint PRIMARY KEY DEFAULT nextval('s'), n int);
+		CREATE TABLE plain (id serial PRIMARY KEY, n int, number bigint DEFAULT nextval('s'))`)
+
+	rows := " (n) SELECT p0::INTEGER FROM (VALUES " + list + ") AS imp_sen(p0, sen_counter) "
+	for _, x := range []struct{ sql, want string }{
+		{"INSERT INTO t" + rows + "ORDER BY sen_counter RETURNING id, id AS id__1", "0A000"},
+		{"INSERT INTO t" + rows + "RETURNING id", ""},
+		{"INSERT INTO t" + rows + "ORDER BY 1 RETURNING id", ""},
+		{"INSERT INTO plain" + rows + "ORDER BY sen_counter RETURNING id, number, id AS id__1", ""},
+	} {
+		if got := c.ask(query(x.sql)); string(got.code) != x.want {
+			t.Errorf("%s\ngot SQLSTATE %q, want %q", x.sql, got.code, x.want)
+		}
 	}
 }
 

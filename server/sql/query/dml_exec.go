@@ -275,7 +275,9 @@ func (c *changer) all() error {
 			return err
 		}
 		if !ok {
-			c.warnShuffledKey(shuffled)
+			if err := c.checkShuffledKey(shuffled); err != nil {
+				return err
+			}
 			return c.endStatement()
 		}
 		if err := c.one(); err != nil {

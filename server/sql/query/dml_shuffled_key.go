@@ -12,6 +12,7 @@ import (
 // In PostgreSQL, the keys that a sequence generates for INSERT … SELECT … ORDER BY ascend in the order of the rows.
 // SQLAlchemy 2 relies on that: it sorts the returned keys to match them with its objects. seqd cannot see whether a
 // client sorts, so it warns about a shuffled key, both when DDL creates one and when a statement orders such rows.
+// Only a statement whose order can serve nothing but the keys fails (see sortsOnlyForKeys).
 
 // PrimaryKey returns the column numbers of a table's primary key, or nil if it has none.
 func PrimaryKey(t *engine.Table) []int16 {
@@ -39,21 +40,21 @@ func ShuffledKeyWarning(t *engine.Table, column int16, seq *engine.Sequence) *sq
 		WithHint("Use the shuffled values in a column other than the primary key, or pass use_insertmanyvalues=False to SQLAlchemy's create_engine.")
 }
 
-// warnShuffledKey warns if a completed INSERT has sorted its rows, used a shuffled sequence, and returned generated
+// checkShuffledKey reports a completed INSERT that has sorted its rows, used a shuffled sequence, and returned generated
 // keys that do not ascend. It judges the result, so it does not matter whether a default, a function or a trigger
 // called nextval. The argument is the count that Session.Shuffled returned before the first row.
-func (c *changer) warnShuffledKey(before uint64) {
+func (c *changer) checkShuffledKey(before uint64) error {
 	src, ok := c.q.from.(*subquerySource)
 	// With LIMIT, OFFSET or DISTINCT ON, ORDER BY selects rows, and says nothing about keys.
 	if !ok || c.verb != verbInsert || len(src.q.sort) == 0 || src.q.limit != nil ||
 		src.q.offset != nil || len(src.q.on) > 0 {
-		return
+		return nil
 	}
 
 	count, last := c.Shuffled()
 	seq, ok := c.Database().SequenceByOID(last)
 	if !ok || count == before {
-		return
+		return nil
 	}
 
 	rel := c.guard.rel
@@ -68,11 +69,31 @@ func (c *changer) warnShuffledKey(before uint64) {
 			(column.Type != pgtypes.Int8 && column.Type != pgtypes.Int4) {
 			continue
 		}
-		if !slices.IsSortedFunc(c.out.rows, func(x, y []value) int { return cmp.Compare(x[at].Int(), y[at].Int()) }) {
-			c.WarnAndLog(rel.t.OID, ShuffledKeyWarning(rel.t, column.Attnum, seq))
-			return
+		if slices.IsSortedFunc(c.out.rows, func(x, y []value) int { return cmp.Compare(x[at].Int(), y[at].Int()) }) {
+			continue
 		}
+
+		w := ShuffledKeyWarning(rel.t, column.Attnum, seq)
+		if sortsOnlyForKeys(src.q) {
+			return sqlstate.New(sqlstate.FeatureNotSupported, w.Message).WithDetail("%s", w.Detail).
+				WithHint("%s If your program does not need ascending keys, omit ORDER BY.", w.Hint)
+		}
+
+		c.WarnAndLog(rel.t.OID, w)
+		break
 	}
+
+	return nil
+}
+
+// sortsOnlyForKeys reports whether the query of an INSERT sorts a VALUES list by a column that it does not return. The
+// client knows that order already, and stores nothing of it but the generated keys.
+func sortsOnlyForKeys(q *query) bool {
+	list, ok := q.from.(*subquerySource)
+	if ok {
+		_, ok = list.q.from.(*valuesSource)
+	}
+	return ok && q.sort[0].target >= len(q.cols)
 }
 
 // returnedAt returns the position in RETURNING of the table's column with the given index, or -1.
