@@ -102,7 +102,7 @@ func (s *Session) lockChangedKeys() error {
 		if err := keyext.Lock(s.evaluator(), seq, keyext.LoadLock); err != nil {
 			return err
 		}
-		if err := keyload.WarnIfOnlyReloaded(s.loader(), seq); err != nil {
+		if err := keyload.CheckReload(s.loader(), seq); err != nil {
 			return err
 		}
 	}

@@ -5,22 +5,20 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// WarnIfOnlyReloaded is called at COMMIT for each sequence whose keys the transaction has changed and locked. After a
-// restore, any load counts as a comparison with the values in use, so that resuming the keys no longer warns.
-// engine.DeleteRequestsProcedure loads keys without such a comparison, so its commit warns instead.
-func WarnIfOnlyReloaded(s Session, oid engine.OID) error {
+// CheckReload is called at COMMIT for each sequence whose keys the transaction has changed and locked. After a restore,
+// any load counts as a comparison with the values in use, and lets seqd.resume proceed without a skip.
+// engine.DeleteRequestsProcedure loads keys without such a comparison, so its commit fails until there has been one.
+func CheckReload(s Session, oid engine.OID) error {
 	set, err := s.Keys().Counters(oid)
 	if err != nil || !set.Stale() || !onlyReloads(s.Changes().KeyChanges(), oid) {
 		return err
 	}
 
 	if seq, ok := s.Database().SequenceByOID(oid); ok {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning,
-			"the keys of sequence \"%s\" still have the values from the restored data", seq.Name).
-			WithDetail("They repeat any values that were returned later. " +
-				"This transaction has loaded them again, so resuming them will not warn about that.").
-			WithHint("Before clients use the sequence, run seqd advance, " +
-				"or insert the last value of every key into sequence_keys."))
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"cannot reload the keys of sequence \"%s\", because they still have the values from the restored data", seq.Name).
+			WithDetail("They would count as up to date, and repeat any values that were returned later.").
+			WithHint("First run seqd advance, or insert the last value of every key into sequence_keys without deleting any. Then try again.")
 	}
 
 	return nil

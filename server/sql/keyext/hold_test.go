@@ -324,17 +324,17 @@ func TestResumingWithoutEvidenceFails(t *testing.T) {
 }
 
 // The procedure that deletes request IDs loads keys too, which seqd.resume takes for evidence.
-func TestReloadingRestoredKeysWarns(t *testing.T) {
+func TestReloadingRestoredKeysFails(t *testing.T) {
 	const (
-		warning = "still have the values from the restored data"
-		reload  = "WITH deleted AS (DELETE FROM sequence_keys RETURNING *) " +
+		stale  = "55000 cannot reload the keys"
+		reload = "WITH deleted AS (DELETE FROM sequence_keys RETURNING *) " +
 			"INSERT INTO sequence_keys SELECT * FROM deleted"
 		replace = "DELETE FROM sequence_keys; INSERT INTO "
 	)
 
 	for _, x := range []struct{ before, change, want string }{
-		{"", reload, warning},
-		{"", reload + "; SELECT seqd.resume('s')", warning},
+		{"", reload, stale},
+		{"", reload + "; SELECT seqd.resume('s')", stale},
 		{"", "BEGIN; " + reload + "; ROLLBACK", ""},
 		{"INSERT INTO sequence_keys VALUES ('s', 'a', 1)", reload, ""},
 		{"SELECT seqd.resume('s', 10)", reload, ""},
@@ -352,7 +352,7 @@ func TestReloadingRestoredKeysWarns(t *testing.T) {
 				other.expect(x.before, "")
 			}
 
-			c.expectNotice(x.change, x.want)
+			c.expect(x.change, x.want)
 		})
 	}
 }
