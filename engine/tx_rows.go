@@ -232,7 +232,7 @@ func (t *Tx) Truncate(table OID) {
 	r := t.writable(table)
 	t.usage.Growth -= r.Bytes
 	t.discard(t.rows[table], t.rows[table].written)
-	*r = Rows{Table: table, Next: 1, changed: true, origin: r.origin}
+	*r = Rows{Table: table, Next: r.Next, changed: true, origin: r.origin} // A row number is also its xmin.
 	t.ConvertSnapshot(table, ConvertedSnapshot{Rows: t.rows[table].seen})
 	t.rows[table].truncations++
 }

@@ -467,12 +467,26 @@ func (a *alteration) one(row engine.Row, from, to *frame) error {
 		if err != nil {
 			return err
 		}
-		if err := rewriteRow(a.s, a.tx, a.New, row, text+string(tuple.KeysOf(row.Values))); err != nil {
+		if err := a.store(row, text+string(tuple.KeysOf(row.Values))); err != nil {
 			return err
 		}
 	}
 
 	return a.execution.tick()
+}
+
+// store replaces the values of a row. If PostgreSQL rewrites the table, the row gets a new number, and so a new xmin.
+func (a *alteration) store(row engine.Row, text string) error {
+	if !a.moved {
+		return rewriteRow(a.s, a.tx, a.New, row, text)
+	}
+	if err := a.s.Grow(a.New, len(text)-len(row.Values)); err != nil {
+		return err
+	}
+
+	a.tx.Delete(a.Old.OID, row.Number)
+	a.tx.Add(a.Old.OID, engine.Row{Values: text, Origin: row.ID()}) // It cannot fail while the whole table is locked.
+	return nil
 }
 
 // fits checks a row against the NOT NULL and CHECK constraints of the new definition (ATRewriteTable).
