@@ -287,6 +287,8 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 			WithHint("Use an explicit ordering operator or modify the query.").At(int(sb.Expr.Location()))
 	}
 
+	s.a.rejectXmin("ORDER BY", e)
+
 	switch sb.Nulls {
 	case parser.NullsFirst:
 		k.nullsFirst = true
