@@ -25,6 +25,7 @@ type Tx struct {
 	openKeys map[OID]int // for each sequence, the element of keys.changes that its next change is added to
 	// keySummaries caches the results of pendingKeys. It is cleared when changes are removed.
 	keySummaries map[OID]*pendingKeys
+	keyIndex     *keyChangeIndex // See OwnKeyChanges. It is cleared with keySummaries.
 	// usedAfterDelete is the last deletion whose key the transaction has advanced, or nil. Like the call, it outlasts a
 	// rollback to a savepoint.
 	usedAfterDelete *keyDeletion

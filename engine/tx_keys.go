@@ -204,6 +204,7 @@ func (t *Tx) TakeKeys() *Commit {
 	t.keys.first = 0
 	t.openKeys = nil
 	t.keySummaries = nil
+	t.keyIndex = nil
 	t.usage = RowUsage{}
 	return c
 }
@@ -257,6 +258,7 @@ func (t *Tx) dropKeys() {
 	t.keys.first = len(t.keys.changes)
 	t.openKeys = nil
 	t.keySummaries = nil
+	t.keyIndex = nil
 }
 
 // rollbackKeys undoes the changes to keys since a savepoint.
@@ -264,6 +266,7 @@ func (t *Tx) rollbackKeys(saved txKeys) {
 	n := min(len(saved.changes), len(t.keys.changes))
 	if n < len(t.keys.changes) || saved.first != t.keys.first {
 		t.keySummaries = nil
+		t.keyIndex = nil
 	}
 
 	clear(t.keys.changes[n:])

@@ -59,6 +59,7 @@ func TestListsOfRequestsDoNotScan(t *testing.T) {
 		} {
 			c.expectAllocations(fmt.Sprintf(sql, scope), "[[2]]", rows)
 		}
+		c.expect("ROLLBACK", "")
 	}
 }
 

@@ -53,6 +53,9 @@ type Session interface {
 // Reader reads keys and requests for one statement. It catches up with the leader once, and then keeps one immutable
 // view of each sequence that it reads. The zero value is ready to use.
 type Reader struct {
+	// Own has the transaction's changes before the statement. Only scans use it.
+	Own engine.OwnKeyChanges
+
 	caughtUp bool
 	sets     map[engine.OID]*counters.Set
 	// inUse caches the result of Sequences. It is nil before the first call.
@@ -167,6 +170,10 @@ func (sc *Scan) ForDump() { sc.forDump = sc.table == Keys && sc.filter[KeyColumn
 // calls tick for each step that returns no row, so that it can be canceled.
 func (r *Reader) Scan(s Session, table Table, filter Filter, tick func() error) (*Scan, error) {
 	sc := &Scan{r: r, s: s, table: table, filter: filter, tick: tick, next: exhausted, nextKey: exhausted}
+	if err := sc.checkOwnChanges(); err != nil {
+		return nil, err
+	}
+
 	if filter[SequenceColumn] == nil {
 		var err error
 		sc.sequences, err = r.Sequences(s)
@@ -221,7 +228,7 @@ func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 		}
 
 		switch {
-		case ok && sc.accepts(entry.ID):
+		case ok && sc.accepts(entry.ID) && !sc.isDeleted(entry):
 			row[SequenceColumn], row[KeyColumn] = sc.sequence, pgtypes.NewText(entry.Key)
 			if sc.table == Requests {
 				row[RequestColumn] = pgtypes.NewText(entry.ID)

@@ -163,10 +163,10 @@ func TestTransactions(t *testing.T) {
 	a.expect(setUp, "")
 	a.expect("BEGIN; SELECT nextval('s', 'k'); ROLLBACK; SELECT nextval('s', 'k'), currval('s')", "[[2 2]]")
 
-	a.expect("BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO sequence_keys VALUES ('s', 'k', 3); SELECT last_value FROM sequence_keys", "[[2]]")
+	a.expect("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT last_value FROM sequence_keys", "[[2]]")
 	b.expect("SELECT nextvals('s', '{k,k}')", "{3,4}")
 	a.expect("SELECT last_value FROM sequence_keys", "[[4]]")
-	a.expect("COMMIT; SELECT last_value FROM sequence_keys", "[[4]]")
+	a.expect("INSERT INTO sequence_keys VALUES ('s', 'k', 3); COMMIT; SELECT last_value FROM sequence_keys", "[[4]]")
 
 	a.expect("BEGIN; DELETE FROM sequence_keys", "")
 	b.expect("SELECT nextval('s', 'k')", "[[5]]")

@@ -27,6 +27,11 @@ func (m *modification) finishKeyChange() error {
 		return m.keyTable.Unsupported("ON CONFLICT DO UPDATE").
 			WithHint("Omit the clause. If the key already exists, a plain INSERT advances its counter to the given value, but never moves it backward.")
 	}
+	if m.returns && m.verb == verbInsert && m.keyTable == keyext.Keys {
+		return m.keyTable.Unsupported("INSERT with RETURNING").
+			WithHint("Omit the clause, and read the keys after COMMIT. A key that is already past the given value keeps its own.")
+	}
+
 	return nil
 }
 

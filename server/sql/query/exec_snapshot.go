@@ -100,5 +100,10 @@ func (p *Plan) freeze(s Session) (Session, error) {
 		indexes = indexes.below(ofStatement)
 	}
 
-	return &snapshot{Session: s, seen: seen, indexes: indexes, finished: finished}, nil
+	frozen := &snapshot{Session: s, seen: seen, indexes: indexes, finished: finished}
+	if p.readsKeys {
+		frozen.keys.Own = s.OwnKeyChanges()
+	}
+
+	return frozen, nil
 }

@@ -21,6 +21,7 @@ func (a *analyzer) virtualRelation(r Relation) Relation {
 	if heap, ok := r.(*heapRelation); ok {
 		if table := keyext.TableOf(a.s.Database(), heap.t); table != "" {
 			a.tables = append(a.tables, heap.t.OID) // The statement then has a snapshot, which holds its keyext.Reader.
+			a.readsKeys = true
 			return &keysRelation{heap, table}
 		}
 	}
@@ -50,9 +51,11 @@ func (r *keysRelation) Lookup(s Session, column int, key value) (Scan, error) {
 }
 
 func (r *keysRelation) scan(s Session, filter keyext.Filter, tick func() error) (Scan, error) {
-	reader := &keyext.Reader{}
+	var reader *keyext.Reader
 	if statement, ok := s.(*snapshot); ok {
 		reader = &statement.keys
+	} else {
+		reader = &keyext.Reader{Own: s.OwnKeyChanges()}
 	}
 
 	scan, err := reader.Scan(s, r.table, filter, tick)
