@@ -50,8 +50,8 @@
 //     pg_maintain has privileges. GRANT ALL does not include MAINTAIN. Dumps omit that privilege, and the INHERIT
 //     and SET options of role memberships.
 //   - The columns ctid and xmin both contain a row number, which changes when the row is updated or rewritten. xmin is
-//     rejected where an expression takes it for a transaction ID, but not once a subquery, a variable or a table holds a
-//     cast of it.
+//     rejected where an expression takes it for a transaction ID, but not once a subquery, a variable or a table holds
+//     a cast of it.
 //   - REPLICA IDENTITY is ignored, and so are the operator classes of pg_trgm.
 //   - Case conversion lacks ICU's special cases, such as ß to SS.
 //   - A regular expression that is valid only in Go's syntax follows Go's rules throughout, so \b is a word boundary.

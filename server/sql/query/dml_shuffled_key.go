@@ -40,7 +40,7 @@ func ShuffledKeyWarning(t *engine.Table, column int16, seq *engine.Sequence) *sq
 		WithHint("Use the shuffled values in a column other than the primary key, or pass use_insertmanyvalues=False to SQLAlchemy's create_engine.")
 }
 
-// checkShuffledKey reports a completed INSERT that has sorted its rows, used a shuffled sequence, and returned generated
+// checkShuffledKey reports an INSERT that has sorted its rows, used a shuffled sequence, and returned generated
 // keys that do not ascend. It judges the result, so it does not matter whether a default, a function or a trigger
 // called nextval. The argument is the count that Session.Shuffled returned before the first row.
 func (c *changer) checkShuffledKey(before uint64) error {
