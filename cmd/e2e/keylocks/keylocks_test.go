@@ -85,9 +85,9 @@ func teams(t *testing.T) (a, b client) {
 // work has ordinary statements on the sequence s in the schema X.
 var work = []string{
 	"SELECT pg_catalog.setval('X.s', 5, true);",
+	"DELETE FROM public.sequence_keys WHERE sequence = 'X.s'::regclass",
 	"INSERT INTO public.sequence_keys VALUES ('X.s', 'k', 7)",
 	"INSERT INTO public.sequence_requests VALUES ('X.s', 'other', 'r', 9)",
-	"DELETE FROM public.sequence_keys WHERE sequence = 'X.s'::regclass",
 	"SELECT seqd.resume('X.s', skip => 1)",
 	"ALTER SEQUENCE X.s INCREMENT 2",
 	"LOCK public.sequence_keys, public.sequence_requests IN ROW EXCLUSIVE MODE",
