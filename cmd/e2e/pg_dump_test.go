@@ -18,6 +18,7 @@ var whoDumped = regexp.MustCompile(`(?m)^(-- Dumped (from|by) .*|\\(un)?restrict
 // dumped lists the pg_dump arguments for the dumps that TestPgDump compares.
 var dumped = [][]string{
 	{"postgres"},
+	{"--quote-all-identifiers", "postgres"},
 	{"-C", "--clean", "--if-exists", "postgres"},
 	{"--schema-only", "--no-owner", "--no-acl", "--no-comments", "postgres"},
 	{"--data-only", "--inserts", "postgres"},
@@ -100,6 +101,7 @@ func TestPgRestore(t *testing.T) {
 	must(clientRun(t, from, dumpall, "-f", file("all.sql")))
 	must(clientRun(t, from, dump, "-Fc", "-f", file("custom"), "postgres"))
 	must(clientRun(t, from, dump, "-Fd", "-j", "3", "-f", file("folder"), "postgres"))
+	must(clientRun(t, from, dump, "-Fc", "--quote-all-identifiers", "-f", file("quoted"), "postgres"))
 
 	var cleaned []string
 	want := everything(from)
@@ -114,7 +116,7 @@ func TestPgRestore(t *testing.T) {
 			t.Errorf("%s: pg_dumpall differs from the dump that was loaded: %s", who, firstDifference(want, got))
 		}
 
-		for _, kind := range []string{"custom", "folder"} {
+		for _, kind := range []string{"quoted", "custom", "folder"} {
 			args := []string{"-X", "-q", "-d", "template1", "-c", "DROP DATABASE IF EXISTS again",
 				"-c", "CREATE DATABASE again TEMPLATE template0"}
 			_ = clientRun(t, addr, psql, args...)

@@ -112,7 +112,7 @@ func (s *state) readSettings() {
 // output settings.
 func sameConstants(a, b *pgtypes.Style) bool {
 	return a.Dates == b.Dates && a.Order == b.Order && a.Escape == b.Escape && a.FloatDigits == b.FloatDigits &&
-		a.Intervals == b.Intervals && a.Zone.String() == b.Zone.String()
+		a.Intervals == b.Intervals && a.Zone.String() == b.Zone.String() && (a.QuoteAll == nil) == (b.QuoteAll == nil)
 }
 
 // readStyle reads the settings that control the text output of values, such as DateStyle and TimeZone.
@@ -128,6 +128,9 @@ func (s *state) readStyle() *pgtypes.Style {
 	st.FloatDigits, _ = strconv.Atoi(get("extra_float_digits"))
 	st.Escape = get("bytea_output") == "escape"
 
+	if get("quote_all_identifiers") == "on" {
+		st.QuoteAll = parser.QuoteAllInName
+	}
 	if zone, ok := timezone.Find(get("timezone")); ok {
 		st.Zone = zone
 	}

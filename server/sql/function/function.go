@@ -18,6 +18,7 @@
 package function
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/server/sql/builtin"
@@ -134,6 +135,9 @@ func registerSets(list map[string]SetFunc) {
 // Find returns a function's implementation, or nil if there is none.
 func Find(fn *builtin.Function) *Implementation {
 	if impl, ok := implementations[fn.Source]; ok {
+		if slices.Contains(printsSQL, fn.Source) {
+			return quotingAll(*impl)
+		}
 		return impl
 	}
 	if pure, ok := scalar.Functions[fn.Source]; ok {

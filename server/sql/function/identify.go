@@ -29,7 +29,8 @@ func identifyObject(s Session, c *Call, a []Value) (Value, error) {
 	}
 
 	row := make([]Value, 4)
-	for i, text := range []string{id.kind, id.schema, id.name, id.full} {
+	shown := s.Style().Name
+	for i, text := range []string{id.kind, shown(id.schema), shown(id.name), shown(id.full)} {
 		if text != "" {
 			row[i] = pgtypes.NewText(text)
 		}

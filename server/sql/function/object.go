@@ -54,21 +54,21 @@ func objectText(s Session, class, oid uint32, part int64) string {
 		return relationText(s, engine.OID(oid), part)
 	case 1255:
 		if f, ok := s.Database().FunctionByOID(engine.OID(oid)); ok {
-			return "function " + namespace.FunctionSignature(s, f)
+			return "function " + s.Style().Name(namespace.FunctionSignature(s, f))
 		}
 		if p, ok := namespace.FunctionByOID(s, oid); ok {
-			return "function " + namespace.ProcedureName(s, p)
+			return "function " + s.Style().Name(namespace.ProcedureName(s, p))
 		}
 	case 1247:
 		if name := namespace.TableTypeName(s, oid); name != "" {
-			return "type " + name
+			return "type " + s.Style().Name(name)
 		}
 		if _, ok := pgtypes.TypeByOID(oid); ok {
-			return "type " + namespace.NameTypes(s, pgtypes.Format(oid))
+			return "type " + s.Style().Name(namespace.NameTypes(s, pgtypes.Format(oid)))
 		}
 	case 2617:
 		if o, ok := builtin.OperatorByOID(oid); ok {
-			return "operator " + namespace.OperatorName(pgtypes.Regoperator, o)
+			return "operator " + s.Style().Name(namespace.OperatorName(pgtypes.Regoperator, o))
 		}
 	case 2616, 2753:
 		return namespace.DescribeOpClass(s, oid)
@@ -143,7 +143,7 @@ func relationText(s Session, oid engine.OID, column int64) string {
 		return ""
 	}
 
-	text := kind + " " + namespace.RelationName(s, oid)
+	text := kind + " " + s.Style().Name(namespace.RelationName(s, oid))
 	if t, ok := s.Database().TableByOID(oid); ok && t.ColumnAt(int16(column)) != nil {
 		return "column " + parser.QuoteIdent(t.ColumnAt(int16(column)).Name) + " of " + text
 	}

@@ -163,6 +163,8 @@ type formatter struct {
 	next int
 	out  []byte
 	m    *meter.Meter
+
+	quoteAll bool // The value of quote_all_identifiers.
 }
 
 func textFormat(s Session, c *Call, a []Value) (Value, error) {
@@ -170,7 +172,7 @@ func textFormat(s Session, c *Call, a []Value) (Value, error) {
 		return Value{}, nil
 	}
 
-	f := &formatter{spec: a[0].Text(), m: s.Meter()}
+	f := &formatter{spec: a[0].Text(), m: s.Meter(), quoteAll: quotesAll(s)}
 	if len(a) > 1 {
 		f.args = anyTexts(s, c, a, 1)
 	}
@@ -334,7 +336,7 @@ func (f *formatter) render(kind rune, v anyText, width int, left bool) error {
 	case v.null:
 		s = ""
 	case kind == 'I':
-		s = scalar.QuoteIdent(f.m, s)
+		s = scalar.QuoteIdent(f.m, s, f.quoteAll)
 	case kind == 'L':
 		s = scalar.QuoteLiteral(f.m, s)
 	}

@@ -28,6 +28,8 @@ type Style struct {
 	// FloatDigits is extra_float_digits. A value above 0 selects the shortest exact representation.
 	FloatDigits int
 	Zone        *time.Location
+	// QuoteAll quotes every identifier in the name of an object. It is nil unless quote_all_identifiers is on.
+	QuoteAll func(name string) string
 	// Now returns the transaction's start time in microseconds since 2000-01-01, for special inputs such as "now"
 	// and "today". If Now is nil, those inputs are not accepted.
 	Now func() int64
@@ -42,6 +44,14 @@ func (s *Style) meter() *meter.Meter {
 		return nil
 	}
 	return s.Limits.Meter()
+}
+
+// Name returns the name of an object, which has quotes where it needs them, as quote_all_identifiers shows it.
+func (s *Style) Name(name string) string {
+	if s.QuoteAll == nil {
+		return name
+	}
+	return s.QuoteAll(name)
 }
 
 // Default is the Style of PostgreSQL's default settings, with UTC as the time zone.

@@ -50,7 +50,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 
 	if IsReg(typ) {
 		if v.Text() != "" {
-			return append(dst, v.Text()...)
+			return append(dst, s.Name(v.Text())...)
 		}
 		if v.num == 0 {
 			return append(dst, '-')

@@ -113,7 +113,6 @@ func init() {
 		"textoverlay_no_len": func(m *meter.Meter, a []Value) (Value, error) {
 			return overlay(m, a[0].Text(), a[1].Text(), a[2].Int(), int64(m.RuneCount(a[1].Text())))
 		},
-		"quote_ident":   func(m *meter.Meter, a []Value) (Value, error) { return text(QuoteIdent(m, a[0].Text())) },
 		"quote_literal": func(m *meter.Meter, a []Value) (Value, error) { return text(QuoteLiteral(m, a[0].Text())) },
 		"quote_nullable": func(m *meter.Meter, a []Value) (Value, error) {
 			if a[0].IsNull() {
@@ -473,19 +472,26 @@ func QuoteLiteral(m *meter.Meter, s string) string {
 	}), "'")
 }
 
-// QuoteIdent is parser.QuoteIdent for a string of any length.
-func QuoteIdent(m *meter.Meter, s string) string {
-	if len(s) <= meter.ChunkSize {
+// QuoteIdent is parser.QuoteIdent for a string of any length. If always is set, it quotes every string.
+func QuoteIdent(m *meter.Meter, s string, always bool) string {
+	if len(s) <= meter.ChunkSize && !always {
 		return parser.QuoteIdent(s)
 	}
-
-	for chunk := range m.Chunks(s) {
-		if (s[0] >= '0' && s[0] <= '9') || strings.Trim(chunk, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
-			return m.Join(`"`, m.Map(s, func(chunk string) string { return strings.ReplaceAll(chunk, `"`, `""`) }), `"`)
-		}
+	if !always && isPlainWord(m, s) {
+		return s
 	}
 
-	return s
+	return m.Join(`"`, m.Map(s, func(chunk string) string { return strings.ReplaceAll(chunk, `"`, `""`) }), `"`)
+}
+
+// isPlainWord reports whether s, which is too long for a keyword, is an identifier that needs no quotes.
+func isPlainWord(m *meter.Meter, s string) bool {
+	for chunk := range m.Chunks(s) {
+		if strings.Trim(chunk, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
+			return false
+		}
+	}
+	return s[0] < '0' || s[0] > '9'
 }
 
 // lengthCoercion implements the casts to varchar(n) and char(n). An explicit cast truncates. An assignment fails unless
