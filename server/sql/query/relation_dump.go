@@ -1,13 +1,11 @@
 package query
 
 import (
-	"fmt"
-	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"seqd/engine"
-	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/keyext"
 	"seqd/server/sql/syscat"
@@ -23,6 +21,9 @@ type DumpProgress struct {
 	keys      bool   // It has asked for the columns of sequence_keys, as pg_dump does only if it dumps the rows.
 	searched  string // The last statement that noteColumns has searched.
 	positions dumpedPositions
+
+	// maintained is a table whose columns it has asked for, and that has a grant of MAINTAIN. It is nil if there is none.
+	maintained *engine.Table
 }
 
 // noteLookup updates the DumpProgress, if the client is pg_dump, when the running statement reads a system catalog
@@ -39,23 +40,34 @@ func noteLookup(s Session, catalog string, byName bool) {
 }
 
 // noteColumns is called when the running statement reads pg_attribute. pg_dump lists the OIDs of all its tables in one
-// such statement, so noteColumns sets p.keys if the text contains the OID of sequence_keys. p may be nil.
+// such statement, so noteColumns derives p.keys and p.maintained from the numbers in its text. p may be nil.
 func (p *DumpProgress) noteColumns(db *engine.Database) {
-	if p == nil || p.keys || p.searched == p.Statement {
+	if p == nil || p.searched == p.Statement {
 		return
 	}
 
 	p.searched = p.Statement
+	keysTable := engine.InvalidOID
 	if x, ok := db.Extension(keyext.Name); ok {
-		numbers := strings.FieldsFunc(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) })
-		keysTable := keyext.Tables(db, x)[0]
-		p.keys = slices.Contains(numbers, fmt.Sprint(uint32(keysTable.OID)))
+		keysTable = keyext.Tables(db, x)[0].OID
+	}
+
+	for number := range strings.FieldsFuncSeq(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) }) {
+		oid, err := strconv.ParseUint(number, 10, 32)
+		if err != nil || oid == 0 {
+			continue
+		}
+
+		p.keys = p.keys || engine.OID(oid) == keysTable
+		if t, ok := db.TableByOID(engine.OID(oid)); ok && grantsMaintain(t.ACL, t.Owner) {
+			p.maintained = t
+		}
 	}
 }
 
-// scanForDump records in the DumpProgress that pg_dump scans a catalog, and warns of privileges that the dump will
-// omit. It returns a scan only for pg_database, pg_description and pg_seclabel. For any other catalog or client it
-// returns nil, and the caller scans as usual.
+// scanForDump records in the DumpProgress that pg_dump scans a catalog, and fails if the dump would change
+// privileges. It returns a scan only for pg_database, pg_description and pg_seclabel. For any other catalog or client
+// it returns nil, and the caller scans as usual.
 //
 // The comments or labels announce the keys of each sequence: they include its engine.DumpedKeys, so that the server
 // that loads the dump can detect missing keys. The announcement is part of the sequence's comment. pg_dump reads the
@@ -73,15 +85,13 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 	case "pg_attribute":
 		progress.noteColumns(s.Database())
 	case "pg_auth_members": // Only pg_dumpall reads it.
-		s.Catalog().Memberships(func(m *engine.Membership) bool {
-			warnOfMembership(s, m)
-			return true
-		})
+		return nil, checkDumpedMemberships(s.Catalog())
+	case "pg_init_privs": // pg_dump reads it after the columns, unless it omits privileges.
+		return nil, checkDumpedMaintain(s, progress.maintained)
 	case "pg_database":
 		return rowsScan(syscat.ScanDatabasesForDump(s)), nil
 	case "pg_default_acl":
 		progress.schema = true
-		warnOfMaintain(s)
 	}
 
 	if name != "pg_description" && name != "pg_seclabel" {
@@ -184,54 +194,4 @@ func errDumpWithoutLabel(seq *engine.Sequence) error {
 		WithDetail("The copy would count through values that are already in use.").
 		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, " +
 			"follow docs/moving.md#moving-back-to-postgresql.")
-}
-
-// pg_dump and pg_dumpall omit some privileges, because they treat seqd as PostgreSQL 15. pg_dumpall always prints the
-// following warnings, but pg_dump prints them only in verbose mode.
-
-// warnOfMaintain sends a warning if the database has a grant of the MAINTAIN privilege.
-func warnOfMaintain(s Session) {
-	if grantsMaintain(s.Database()) {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits grants of the MAINTAIN privilege").
-			WithHint("Grant the privilege again after you restore the dump, or use seqd backup."))
-	}
-}
-
-// warnOfMembership sends a warning if a GRANT without INHERIT and SET options would have another effect than m.
-func warnOfMembership(s Session, m *engine.Membership) {
-	role, roleExists := s.Catalog().RoleByOID(m.Role)
-	member, memberExists := s.Catalog().RoleByOID(m.Member)
-	if !roleExists || !memberExists {
-		return
-	}
-
-	hasDefaultOptions := !m.NoSet && m.Inherits(member) == member.Inherit
-	if hasDefaultOptions {
-		return
-	}
-
-	s.Notice(sqlstate.Warningf(sqlstate.Warning,
-		"the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"",
-		member.Name, role.Name).
-		WithHint("After you restore the dump, grant the role again WITH INHERIT %t, SET %t.",
-			m.Inherits(member), !m.NoSet))
-}
-
-// grantsMaintain reports whether a table's privileges or the default privileges of a database include MAINTAIN.
-func grantsMaintain(d *engine.Database) bool {
-	for o := range d.Objects {
-		var list acl.ACL
-		switch o := o.(type) {
-		case *engine.Table:
-			list = o.ACL
-		case *engine.DefaultACL:
-			list = o.ACL
-		}
-
-		if slices.ContainsFunc(list, func(i acl.Item) bool { return i.Granted&acl.Maintain != 0 }) {
-			return true
-		}
-	}
-
-	return false
 }
