@@ -1,8 +1,6 @@
 package ddl
 
 import (
-	"slices"
-
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
@@ -78,7 +76,6 @@ func (s *executor) defaultsOf(
 	role *engine.Role, schemas []string, g *parser.GrantStmt, want acl.Privileges, grantees []engine.OID,
 ) error {
 	if schemas == nil {
-		s.warnUnenforcedDefaults(g, grantees)
 		return s.defaultsIn(role.OID, engine.InvalidOID, g, want, grantees)
 	}
 
@@ -96,16 +93,6 @@ func (s *executor) defaultsOf(
 	}
 
 	return nil
-}
-
-// warnUnenforcedDefaults warns about revoking PUBLIC's default privileges on types, which seqd does not enforce.
-func (s *executor) warnUnenforcedDefaults(g *parser.GrantStmt, grantees []engine.OID) {
-	if !g.Revoke || g.GrantOption || !slices.Contains(grantees, acl.Public) || grantKinds[g.Object] != acl.Type {
-		return
-	}
-	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
-		"default privileges on types are stored but have no effect in seqd").
-		WithHint("Every role can use new types."))
 }
 
 // defaultsIn corresponds to PostgreSQL's SetDefaultACL. An entry without a schema replaces the built-in default. An

@@ -318,18 +318,7 @@ func (s *executor) dropExtensions(d *parser.DropOtherStmt, tag string) (string, 
 		}
 	}
 
-	dependents := s.defaultsWith(roots)
-	for _, x := range s.indexesWith(roots) {
-		if d.Behavior == parser.Cascade {
-			dependents = append(dependents, x)
-			continue
-		}
-		// The class has no effect, so the index keeps working. PostgreSQL rejects the statement.
-		s.Notice(sqlstate.Warningf(sqlstate.DependentObjectsStillExist, "%s depends on %s",
-			s.objectName(x.Ref), s.objectName(x.Because)).
-			WithHint("Drop the index, or a dump of this database will not load."))
-	}
-
+	dependents := append(s.defaultsWith(roots), s.indexesWith(roots)...)
 	if err := s.reportDependents(roots, dependents, d.Behavior); err != nil {
 		return "", err
 	}

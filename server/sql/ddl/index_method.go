@@ -64,26 +64,41 @@ func (s *executor) methodFits(t *engine.Table, i *engine.Index) error {
 	return nil
 }
 
-// checkEquality checks a key of a unique index whose operator class has another equality than its type. seqd's index
-// keys always follow the comparison of their type. It rejects the case-sensitive text_ops for citext, and warns about
-// bpchar_ops, which differs only in trailing spaces.
+// checkEquality rejects a key of a unique index whose operator class has another equality than its type, because seqd's
+// index keys always follow the comparison of their type. text_ops is case-sensitive for citext, and bpchar_ops ignores
+// trailing spaces.
 func (s *executor) checkEquality(t *engine.Table, i *engine.Index, c *engine.IndexColumn) error {
 	if !i.Unique || c.OpClass == "" {
 		return nil
 	}
 
-	switch typ, class := query.IndexKey(s.Evaluator(), t, c).Type, query.IndexOpClass(s.Evaluator(), t, i, c); {
-	case class.IsFor(typ):
-	case pgtypes.IsCitext(typ):
+	typ, class := query.IndexKey(s.Evaluator(), t, c).Type, query.IndexOpClass(s.Evaluator(), t, i, c)
+	reject := func(cast string) *sqlstate.Error {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"seqd does not support operator class %s for type citext in a unique index", class.Name).
-			WithHint("Create the index on the value cast to text.")
-	case class.Takes == pgtypes.BPChar:
-		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported,
-			"operator class %s does not ignore trailing spaces for type %s", class.Name, pgtypes.Format(typ)).
-			WithHint("Create the index on the value cast to bpchar."))
+			"seqd does not support operator class %s for type %s in a unique index", class.Name, pgtypes.Format(typ)).
+			WithHint("Create the index on the value cast to %s.", cast)
 	}
 
+	switch {
+	case class.IsFor(typ):
+	case pgtypes.IsCitext(typ):
+		return reject("text")
+	case class.Takes == pgtypes.BPChar:
+		return s.warnIfSkipping(reject("bpchar"))
+	}
+
+	return nil
+}
+
+// warnIfSkipping returns the error about a definition that seqd can store, and that a dump by seqd can therefore
+// contain. With seqd.skip_unsupported, it only warns, so that the definition loads.
+func (s *executor) warnIfSkipping(e *sqlstate.Error) error {
+	if err := s.UnlessSkipping(e); err != nil {
+		return err
+	}
+
+	s.Notice(sqlstate.Warningf(e.Code, "%s", e.Message).
+		WithDetail("The definition is accepted because seqd.skip_unsupported is on."))
 	return nil
 }
 
@@ -111,25 +126,24 @@ func (s *executor) hasOpClass(t *engine.Table, method string, c *engine.IndexCol
 		}
 	}
 
-	const format = "data type %s has no default operator class for access method \"%s\""
+	err := sqlstate.Errorf(sqlstate.UndefinedObject,
+		"data type %s has no default operator class for access method \"%s\"", pgtypes.Format(shown), method).
+		WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 
-	// With btree_gin or btree_gist, seqd accepts every type that has an order.
+	// With btree_gin or btree_gist, a stored index can have any type that has an order.
 	_, installed := s.extension("btree_" + method)
 	if _, ordered := query.HasOpClass("btree", typ); installed && ordered {
-		s.Notice(sqlstate.Warningf(sqlstate.UndefinedObject, format, pgtypes.Format(shown), method).
-			WithHint("PostgreSQL rejects this index."))
-		return nil
+		return s.warnIfSkipping(err)
 	}
 
-	return sqlstate.Errorf(sqlstate.UndefinedObject, format, pgtypes.Format(shown), method).
-		WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
+	return err
 }
 
 // opClass resolves the operator class that an index element names, and returns it as engine.IndexColumn stores it.
 func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) (string, error) {
 	class, isDefault, err := namespace.ResolveOpClass(s.Evaluator(), e.OpClass, method, typ)
 	// Earlier releases kept the class when a column's type changed. Skipping the index would lose its uniqueness.
-	if err != nil && err.Code == sqlstate.DatatypeMismatch && s.RestoringDump() {
+	if err != nil && err.Code == sqlstate.DatatypeMismatch && s.RestoringDump() && s.Evaluator().LoadsPgDump() {
 		s.Notice(sqlstate.Warningf(err.Code, "%s", err.Message).
 			WithDetail("The index uses the default operator class."))
 		return "", nil
@@ -142,11 +156,12 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 	for _, o := range e.OpClassOptions {
 		known := slices.Contains([]string{"siglen", "n_distinct_per_range", "false_positive_rate", "values_per_range"},
 			o.Name)
-		// Only GiST and BRIN have classes with options.
-		if _, err := strconv.ParseFloat(o.Value, 64); err != nil || !known || (method != "gist" && method != "brin") {
-			s.Notice(sqlstate.Warningf(sqlstate.InvalidParameterValue,
-				"ignoring invalid operator class parameter \"%s\"", o.Name))
-			continue
+		if !known || (method != "gist" && method != "brin") { // Only GiST and BRIN have classes with options.
+			return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
+		}
+		if _, err := strconv.ParseFloat(o.Value, 64); err != nil {
+			return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid value for option \"%s\": %s",
+				o.Name, o.Value)
 		}
 		options = append(options, o.Name+"='"+o.Value+"'")
 	}
@@ -161,57 +176,37 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 	return class, nil
 }
 
-// refitIndexes adapts the indexes of t to its new column types, so that a dump can create them. The argument before is
-// the table with the old types. PostgreSQL rejects a type that does not fit an index.
-func (s *executor) refitIndexes(before, t *engine.Table) error {
-	var changed []*engine.Index
+// indexesStillFit rejects the new column types of t if they do not fit its indexes. The argument before is the table
+// with the old types.
+func (s *executor) indexesStillFit(before, t *engine.Table) (err error) {
 	s.Database().IndexesOf(t.OID, func(i *engine.Index) bool {
-		next := *i
-		next.Columns = slices.Clone(i.Columns)
-		for k := range next.Columns {
-			c := &next.Columns[k]
+		for k := 0; k < len(i.Columns) && err == nil; k++ {
+			c := &i.Columns[k]
 			if typ := query.IndexKey(s.Evaluator(), t, c).Type; typ != query.IndexKey(s.Evaluator(), before, c).Type {
-				s.refitKey(t, i, c, typ)
+				err = s.indexKeyFits(t, i, c, typ)
 			}
 		}
-
-		if !slices.Equal(next.Columns, i.Columns) {
-			changed = append(changed, &next)
-		}
-
-		return true
+		return err == nil
 	})
 
-	for _, i := range changed {
-		if err := s.Changes().Put(i); err != nil {
-			return err
-		}
-	}
-
-	return nil
+	return err
 }
 
-// refitKey removes the operator class and the collation of an index key if they do not fit its new type.
-func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexColumn, typ pgtypes.OID) {
+// indexKeyFits returns an error if the collation or the operator class of an index key does not fit its new type.
+func (s *executor) indexKeyFits(t *engine.Table, i *engine.Index, c *engine.IndexColumn, typ pgtypes.OID) error {
 	if c.Collation != "" && syscat.TypeCollation(typ) == 0 {
-		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
-			pgtypes.Format(typ)).
-			WithDetail("The collation was removed from index \"%s\".", i.Name))
-		c.Collation = ""
+		return sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
+			pgtypes.Format(typ))
 	}
 
 	class := syscat.OpClassOf(i, c, typ)
-	// See checkEquality.
-	fits := class.IsFor(typ) || (builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ)))
-	if c.OpClass != "" && class.OID != 0 && !fits {
-		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "operator class \"%s\" does not accept data type %s",
-			class.Name, pgtypes.Format(typ)).
-			WithDetail("Index \"%s\" now uses the default operator class.", i.Name))
-		c.OpClass = ""
+	if c.OpClass != "" && class.OID != 0 && !class.IsFor(typ) && !builtin.BinaryCoercible(typ, class.Takes) {
+		return sqlstate.Errorf(sqlstate.DatatypeMismatch, "operator class \"%s\" does not accept data type %s",
+			class.Name, pgtypes.Format(typ))
+	}
+	if err := s.hasOpClass(t, i.Method, c); err != nil {
+		return err
 	}
 
-	if err := s.hasOpClass(t, i.Method, c); err != nil {
-		s.Notice(sqlstate.Warningf(sqlstate.UndefinedObject, "%s", sqlstate.From(err).Message).
-			WithHint("Drop index \"%s\", or a dump of this database will not load.", i.Name))
-	}
+	return s.checkEquality(t, i, c)
 }

@@ -340,7 +340,14 @@ func (m *tableMaker) foreign(c *parser.Constraint, made *engine.Constraint) erro
 		}
 	}
 
-	m.s.warnUnloggedReference(m.table, target)
+	if m.table.Persistence == engine.Permanent && target.Persistence == engine.Unlogged {
+		err := m.s.warnIfSkipping(sqlstate.New(sqlstate.InvalidTableDefinition,
+			"constraints on permanent tables may reference only permanent tables"))
+		if err != nil {
+			return err
+		}
+	}
+
 	if made.Name == "" {
 		made.Name = m.constraintName(strings.Join(c.Columns, "_"), "fkey")
 	}
@@ -367,14 +374,8 @@ func (m *tableMaker) referencedTable(name parser.RangeVar) (*engine.Table, error
 	case t.OID == m.table.OID:
 		return m.table, nil
 	case t.Persistence != engine.Temporary && m.table.Persistence == engine.Temporary:
-		rejected := sqlstate.New(sqlstate.InvalidTableDefinition,
+		return nil, sqlstate.New(sqlstate.InvalidTableDefinition,
 			"constraints on temporary tables may reference only temporary tables")
-		if err := m.s.Evaluator().Tolerate(rejected); err != nil {
-			return nil, err
-		}
-	}
-
-	switch {
 	case t.Persistence == engine.Temporary && m.table.Persistence == engine.Permanent:
 		return nil, sqlstate.New(sqlstate.InvalidTableDefinition,
 			"constraints on permanent tables may reference only permanent tables")

@@ -250,23 +250,15 @@ func (s *executor) setTablePersistence(found engine.Relation, before *engine.Tab
 	if t.Persistence == p {
 		return nil
 	}
+	if err := s.checkLoggedReferences(t, p); err != nil {
+		return err
+	}
 
 	next := t.Clone()
 	next.Persistence = p
 	if err := s.Changes().Put(next); err != nil {
 		return err
 	}
-
-	for i := range next.Constraints {
-		if target, ok := s.Database().TableByOID(next.Constraints[i].References); ok {
-			s.warnUnloggedReference(next, target)
-		}
-	}
-
-	s.Database().Referencing(t.OID, func(other *engine.Table) bool {
-		s.warnUnloggedReference(other, next)
-		return true
-	})
 
 	return s.eachPart(t.OID, func(part engine.Relation) error {
 		seq, ok := part.(*engine.Sequence)
@@ -283,14 +275,40 @@ func (s *executor) setTablePersistence(found engine.Relation, before *engine.Tab
 	})
 }
 
-// warnUnloggedReference warns if t, which has a foreign key to target, is permanent and target is unlogged. That is
-// safe in seqd, where an unlogged table is as durable as any other.
-func (s *executor) warnUnloggedReference(t, target *engine.Table) {
-	if t.Persistence == engine.Permanent && target.Persistence == engine.Unlogged {
-		s.Notice(sqlstate.Warningf(sqlstate.InvalidTableDefinition,
-			"permanent table \"%s\" references unlogged table \"%s\"", t.Name, target.Name).
-			WithHint("PostgreSQL rejects this statement."))
+// checkLoggedReferences returns an error if a permanent table would reference an unlogged one once t has the
+// persistence p (ATPrepChangePersistence).
+func (s *executor) checkLoggedReferences(t *engine.Table, p engine.Persistence) (err error) {
+	reject := func(format string, other *engine.Table, c *engine.Constraint) error {
+		e := sqlstate.Errorf(sqlstate.InvalidTableDefinition, format, t.Name, other.Name)
+		e.Schema, _ = namespace.SchemaName(s.Evaluator(), t.Schema)
+		e.Table = t.Name
+		e.Constraint = c.Name
+		return e
 	}
+
+	if p == engine.Permanent {
+		for i := range t.Constraints {
+			c := &t.Constraints[i]
+			target, ok := s.Database().TableByOID(c.References)
+			if ok && target.OID != t.OID && target.Persistence == engine.Unlogged {
+				return reject("could not change table \"%s\" to logged because it references unlogged table \"%s\"",
+					target, c)
+			}
+		}
+
+		return nil
+	}
+
+	s.Database().Referencing(t.OID, func(other *engine.Table) bool {
+		i := slices.IndexFunc(other.Constraints, func(c engine.Constraint) bool { return c.References == t.OID })
+		if i >= 0 && other.OID != t.OID && other.Persistence == engine.Permanent {
+			err = reject("could not change table \"%s\" to unlogged because it references logged table \"%s\"",
+				other, &other.Constraints[i])
+		}
+		return err == nil
+	})
+
+	return err
 }
 
 // ownedByNewColumn reports whether a sequence belongs to a column that an earlier version of its table lacks.

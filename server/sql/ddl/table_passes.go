@@ -174,7 +174,7 @@ func (a *alteration) run(pass alterPass) error {
 		if err := a.s.keysStillFit(t); err != nil {
 			return err
 		}
-		return a.s.refitIndexes(a.change.Old, t)
+		return a.s.indexesStillFit(a.change.Old, t)
 	case pass == passAddColumn:
 		a.change.Added = t
 	}

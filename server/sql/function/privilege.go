@@ -73,7 +73,7 @@ var privilegeKinds = []privilegeKind{
 	{"type", acl.Type, acl.All(acl.Type), func(s Session, n string) (engine.OID, error) {
 		oid, err := namespace.ParseType(s, n)
 		return engine.OID(oid), err
-	}, recordedObject("pg_type", "typacl")},
+	}, typeObject},
 	{"server", acl.Server, acl.All(acl.Server), namedIn("pg_foreign_server", "server"),
 		recordedObject("pg_foreign_server", "srvacl")},
 	{"foreign_data_wrapper", acl.Wrapper, acl.All(acl.Wrapper),
@@ -269,6 +269,23 @@ func functionObject(s Session, oid engine.OID) object {
 		return object{f.Owner, f.ACL, true}
 	}
 	return recordedObject("pg_proc", "proacl")(s, oid)
+}
+
+// typeObject returns the privileges on a type. An array type has those of its elements.
+func typeObject(s Session, oid engine.OID) object {
+	if elem := pgtypes.ElemOf(pgtypes.OID(oid)); elem != 0 {
+		oid = engine.OID(elem)
+	}
+	if t, ok := s.Database().TypeByOID(oid); ok {
+		return object{t.Owner, t.ACL, true}
+	}
+
+	table, _ := engine.TypedTable(oid)
+	if t, ok := s.Database().TableByOID(table); ok {
+		return object{owner: t.Owner, ok: true}
+	}
+
+	return recordedObject("pg_type", "typacl")(s, oid)
 }
 
 func sequenceByName(s Session, name string) (engine.OID, error) {
