@@ -6,16 +6,13 @@ import (
 	"strconv"
 
 	"seqd/engine"
-	"seqd/protocol/dbname"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
 	"seqd/server/sql/pgtypes"
-	"seqd/server/sql/query"
 )
 
-// This file handles the statements that PostgreSQL rejects, but that seqd can run and has run in earlier releases. A
-// test server rejects them, so that a test does not pass wrongly. Any other server warns, because programs may rely on
-// them. If one of the versions from 15 to 18 accepts a statement, a test server only warns too.
+// This file handles the statements that PostgreSQL 15 rejects, although seqd could run them. seqd rejects them too. It
+// only warns if one of the versions from 16 to 18 accepts the statement.
 
 // tolerance holds what a transaction has done that PostgreSQL restricts.
 type tolerance struct {
@@ -36,21 +33,18 @@ type warningKind struct {
 var versionDependent = regexp.MustCompile(`^(invalid input syntax for type oid: "\s*[-+]?0[xX]|` +
 	`interval out of range|cannot subtract infinite timestamps|cannot cast jsonb null )`)
 
-// Tolerate implements query.Session. An index never rejects the rows of a dump, because a column may lack the type that
-// it has in PostgreSQL.
+// Tolerate implements query.Session. With seqd.skip_unsupported, an index never rejects the rows of a dump. They may
+// have been stored by a release that accepted them, or a column may lack the type that it has in PostgreSQL.
 func (e evaluator) Tolerate(err *sqlstate.Error) error {
-	s := e.s
-	aboutRow := err.Code == sqlstate.ProgramLimitExceeded || query.IsAboutData(err)
-
-	switch {
-	case versionDependent.MatchString(err.Message):
+	if versionDependent.MatchString(err.Message) {
 		e.warnInstead(err, "PostgreSQL 15 rejects this statement. Later versions may accept it.")
-	case s.directory.TestServer && !(aboutRow && s.restoringDump()):
+		return nil
+	}
+	if err := e.s.unlessSkipping(err); err != nil {
 		return err
-	default:
-		e.warnInstead(err, "PostgreSQL rejects this statement.")
 	}
 
+	e.warnInstead(err, "PostgreSQL rejects this statement.")
 	return nil
 }
 
@@ -117,33 +111,5 @@ func (e evaluator) UseLabel(enum *engine.Type, label *engine.Label) error {
 		return nil
 	}
 
-	return e.Tolerate(err)
+	return err
 }
-
-// IsTestServer implements ddl.Session.
-func (x ddlSession) IsTestServer() bool { return x.s.session.isTestServer() }
-
-// isTestServer implements sessionHooks.
-func (s *Session) isTestServer() bool { return s.directory.TestServer }
-
-// MayDropOwnDatabase implements ddl.Session.
-func (x ddlSession) MayDropOwnDatabase(name string) bool { return x.s.session.mayDropOwnDatabase(name) }
-
-// mayDropOwnDatabase implements sessionHooks. Tests that create dbname.Run through DATABASE_URL also drop it that way,
-// although the URL then leads into it. The session closes at its next statement.
-func (s *Session) mayDropOwnDatabase(name string) bool {
-	// Frameworks recreate their test database from a session in "postgres", which fails if that is the test database.
-	// They often hide the server's hint, so the remedy goes to the server log.
-	if s.directory.TestServer && name == dbname.Default {
-		s.log.Warn("a client tried to recreate the default database",
-			"hint", "pass --database NAME, and let the tests use that database")
-	}
-
-	return s.directory.TestServer && name == dbname.Run
-}
-
-// ClaimRunDatabase implements ddl.Session.
-func (x ddlSession) ClaimRunDatabase() bool { return x.s.session.claimRunDatabase() }
-
-// claimRunDatabase implements sessionHooks.
-func (s *Session) claimRunDatabase() bool { return !s.directory.runClaimed.Swap(true) }

@@ -30,7 +30,7 @@
 //   - At REPEATABLE READ and SERIALIZABLE, a transaction that converts or fills a column sees the table's newest rows
 //     afterward. If another transaction makes that change, and the affected rows were also updated, a reader can get
 //     their old values instead of 40001.
-//   - If an expression of an index fails for a row that seqd has accepted with a warning, queries scan the table.
+//   - If an expression of an index fails for a stored row, queries scan the table.
 //   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege.
 //     The function of a unique index also finds names in its own schema and in public, if the session's search
 //     path lacks them.
@@ -47,8 +47,7 @@
 //   - A named NOT NULL constraint is missing from pg_constraint, and dumps omit its name. Catalogs and dumps show a
 //     virtual generated column as STORED.
 //   - Several grantors of one role membership share one entry. Of the predefined roles of PostgreSQL 16 to 18, only
-//     pg_maintain has privileges. GRANT ALL does not include MAINTAIN. Dumps omit that privilege, and the INHERIT
-//     and SET options of role memberships.
+//     pg_maintain has privileges. GRANT ALL does not include MAINTAIN.
 //   - The columns ctid and xmin both contain a row number, which changes when the row is updated.
 //   - REPLICA IDENTITY is ignored, and so are the operator classes of pg_trgm.
 //   - Case conversion lacks ICU's special cases, such as ß to SS.

@@ -34,8 +34,8 @@ func outcome(t *testing.T, dsn, schema, script string) (failure *pgconn.PgError,
 	return failure, warnings
 }
 
-// TestRejectsWhatPostgreSQLRejects lets PostgreSQL judge some statements. If it rejects one, an ephemeral server must
-// return the same error, and a durable one must warn. Otherwise both must be silent.
+// TestRejectsWhatPostgreSQLRejects lets PostgreSQL judge some statements. If it rejects one, an ephemeral and a
+// durable server must return the same error. Otherwise both must be silent.
 func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	t.Parallel()
 
@@ -88,17 +88,11 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		schema := fmt.Sprint("s", i)
 		want, _ := outcome(t, pg, schema, script)
 
-		got, noise := outcome(t, ephemeral, schema, script)
-		if fmt.Sprint(got) != fmt.Sprint(want) || noise != nil {
-			t.Errorf("%s\nephemeral:  %v %v\nPostgreSQL: %v", script, got, noise, want)
-		}
-
-		var wantWarnings []string
-		if want != nil {
-			wantWarnings = []string{want.Code}
-		}
-		if got, warnings := outcome(t, durable, schema, script); got != nil || !slices.Equal(warnings, wantWarnings) {
-			t.Errorf("%s\ndurable:    %v %v\nPostgreSQL: %v", script, got, warnings, want)
+		for name, dsn := range map[string]string{"ephemeral": ephemeral, "durable": durable} {
+			got, noise := outcome(t, dsn, schema, script)
+			if fmt.Sprint(got) != fmt.Sprint(want) || noise != nil {
+				t.Errorf("%s\n%s: %v %v\nPostgreSQL: %v", script, name, got, noise, want)
+			}
 		}
 	}
 

@@ -16,7 +16,7 @@ var classes = map[string]string{
 		escape_string_warning extra_float_digits idle_in_transaction_session_timeout idle_session_timeout
 		intervalstyle lock_timeout log_duration log_min_duration_statement log_statement
 		plpgsql.check_asserts plpgsql.extra_errors plpgsql.extra_warnings plpgsql.print_strict_params
-		plpgsql.variable_conflict
+		plpgsql.variable_conflict quote_all_identifiers
 		restrict_nonsystem_relation_kind role search_path seed seqd.max_staleness seqd.max_values_per_second seqd.postgresql_version
 		seqd.skip_unsupported
 		session_authorization session_replication_role standard_conforming_strings statement_timeout
@@ -89,7 +89,7 @@ func TestWarning(t *testing.T) {
 		}
 	}
 
-	if w := Warning("Quote_All_Identifiers", "false"); w != nil {
+	if w := Warning("Allow_System_Table_Mods", "false"); w != nil {
 		t.Errorf("another spelling of the default value causes a warning: %v", w)
 	}
 
@@ -99,5 +99,25 @@ func TestWarning(t *testing.T) {
 	}
 	if got := s.StartupWarnings(); len(got) != 1 {
 		t.Errorf("got the startup warnings %v, want one", got)
+	}
+}
+
+// TestCheckObeyed checks that a value that would change answers is rejected unless it is already stored.
+func TestCheckObeyed(t *testing.T) {
+	for _, p := range []Parameter{{"XMLOption", "Document"}, {"timezone_abbreviations", "India"}} {
+		if New().SetBase(p.Name, p.Value) == nil || New().SetServer(p.Name, p.Value) == nil {
+			t.Errorf("%v is accepted from a client or as the server's default", p)
+		}
+
+		s := New()
+		if err := s.SetStored(p.Name, p.Value, "user"); err != nil || len(s.StartupWarnings()) != 1 {
+			t.Errorf("stored %v: got %v and the warnings %v, want only one warning", p, err, s.StartupWarnings())
+		}
+	}
+
+	for _, p := range []Parameter{{"xmloption", "CONTENT"}, {"password_encryption", "md5"}} {
+		if err := CheckObeyed(p.Name, p.Value); err != nil {
+			t.Errorf("%v: %v", p, err)
+		}
 	}
 }

@@ -86,6 +86,10 @@ func (s *Set) readsAll() bool {
 
 // SetBase assigns a value from the startup packet, which becomes the session's default.
 func (s *Set) SetBase(name, value string) error {
+	if err := CheckObeyed(name, value); err != nil {
+		return err
+	}
+
 	p, value, err := s.validate(name, value, atStart)
 	if err != nil {
 		return err
@@ -139,6 +143,9 @@ const (
 
 // SetServer assigns a default from the server's configuration. The client can override it.
 func (s *Set) SetServer(name, value string) error {
+	if err := CheckObeyed(name, value); err != nil {
+		return err
+	}
 	return s.SetStored(name, value, serverSource)
 }
 

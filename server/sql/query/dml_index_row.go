@@ -61,7 +61,7 @@ func (k *indexKey) checkRow(f *frame) error {
 	var buffer [4]value
 	values, out, err := k.evaluate(f, buffer[:0])
 	switch {
-	case err != nil && k.mayFail && IsAboutData(err):
+	case err != nil && k.mayFail && isAboutData(err):
 		if k.omits(f) {
 			return nil
 		}
@@ -130,8 +130,8 @@ func evaluatesTo(f *frame, e expr, want bool) (bool, error) {
 	return !v.IsNull() && v.Bool() == want, err
 }
 
-// IsAboutData reports whether an error is a data exception or a violated constraint.
-func IsAboutData(err error) bool {
+// isAboutData reports whether an error is a data exception or a violated constraint.
+func isAboutData(err error) bool {
 	class := sqlstate.CodeOf(err)[:2]
 	return class == "22" || class == "23"
 }
