@@ -54,7 +54,8 @@
 //	ddl_session.go          for DDL; temp.go handles temporary objects
 //	call_*, trigger.go      for user-defined functions and triggers
 //	access.go               the files of authentication rules
-//	tolerance.go            statements that seqd can run, although PostgreSQL rejects them
+//	tolerance.go            statements that PostgreSQL 15 rejects, although seqd could run them
+//	run_database.go         how tests drop and create the database of seqd run
 //
 // The statements that the session executes itself:
 //

@@ -87,11 +87,14 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 	if index.OID, err = s.NewOID(t.Persistence); err != nil {
 		return "", err
 	}
-	if err := s.Changes().Put(index); err != nil || (!index.Unique && s.RestoringDump()) {
+	if err := s.Changes().Put(index); err != nil {
 		return tag, err
 	}
 	if !index.Unique && !query.CallsFunction(index) {
 		return tag, query.CheckIndexRows(s.Evaluator(), t, index)
+	}
+	if !index.Unique && s.RestoringDump() { // The function may need a search path, or objects that come later.
+		return tag, nil
 	}
 
 	return tag, query.BuildIndexes(s.Evaluator(), t, index)

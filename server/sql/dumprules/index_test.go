@@ -6,6 +6,8 @@ import "testing"
 func TestIndexWithWrongOperatorClass(t *testing.T) {
 	runScript(t, `
 		CREATE TABLE t (a int)
+		CREATE INDEX h ON t (a varchar_pattern_ops) => 42804
+		`+pgDump+`
 		CREATE UNIQUE INDEX i ON t (a varchar_pattern_ops)
 		RESET check_function_bodies
 		INSERT INTO t VALUES (1), (1) => 23505
