@@ -86,8 +86,10 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 		progress.noteColumns(s.Database())
 	case "pg_auth_members": // Only pg_dumpall reads it.
 		return nil, checkDumpedMemberships(s.Catalog())
-	case "pg_init_privs": // pg_dump reads it after the columns, unless it omits privileges.
-		return nil, checkDumpedMaintain(s, progress.maintained)
+	case "pg_init_privs":
+		if progress.schema { // pg_dump reads it this late only if it dumps privileges.
+			return nil, checkDumpedMaintain(s, progress.maintained)
+		}
 	case "pg_database":
 		return rowsScan(syscat.ScanDatabasesForDump(s)), nil
 	case "pg_default_acl":
