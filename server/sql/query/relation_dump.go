@@ -22,7 +22,7 @@ type DumpProgress struct {
 	searched  string // The last statement that noteColumns has searched.
 	positions dumpedPositions
 
-	// maintained is a table whose columns it has asked for, and that has a grant of MAINTAIN. It is nil if there is none.
+	// maintained is a table whose columns it has asked for, and that has a grant of MAINTAIN, or nil.
 	maintained *engine.Table
 }
 
