@@ -71,7 +71,7 @@ func TestFunctionConflicts(t *testing.T) {
 				t.Fatalf("%s: %v", name, r.Err)
 			}
 			r := s.Apply(4, &Commit{Database: PostgresDatabase, Writes: []Write{pair[1-first]}})
-			if r.Err == nil || (r.Err.Code != sqlstate.SerializationFailure && r.Err.Code != duplicateFunction) {
+			if r.Err == nil || (r.Err.Code != sqlstate.SerializationFailure && r.Err.Code != sqlstate.DuplicateFunction) {
 				t.Errorf("%s, order %d: the second commit returned %v", name, first, r.Err)
 			}
 		}

@@ -194,7 +194,7 @@ func measureSession(t *testing.T, run func(budgeted)) (uncharged, charged, grown
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer s.close(true)
+		defer s.close()
 		run(budgeted{s, t, c})
 	}
 

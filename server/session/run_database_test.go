@@ -213,7 +213,7 @@ func TestRealServerWarnsOnceAboutLoginsToOldName(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.close(true)
+			s.close()
 		}
 
 		if strings.Count(log.String(), "evades the authentication rules") != c.warnings {
@@ -307,7 +307,7 @@ func TestDroppingOpenRunDatabaseWithExtendedProtocol(t *testing.T) {
 		if _, err := runSession(t, s); err != nil && !slices.Contains(conn.answers, closed) {
 			conn.answers = append(conn.answers, closed)
 		}
-		s.close(true)
+		s.close()
 
 		if got := conn.answers[slices.Index(conn.answers, dropped)+1:]; !slices.Equal(got, c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
@@ -319,7 +319,7 @@ func TestDroppingOpenRunDatabaseWithExtendedProtocol(t *testing.T) {
 func answersIn(t *testing.T, backend Backend, directory *Directory, database string, statements ...string) []string {
 	c := &script{waits: true}
 	s := openIn(t, backend, directory, database, c)
-	defer s.close(true)
+	defer s.close()
 
 	for _, sql := range statements {
 		c.in = append(c.in, simple(sql))

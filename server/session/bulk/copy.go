@@ -170,8 +170,10 @@ func checkPrivileges(s Names, src *relation, copied []string, from bool) error {
 		needed = acl.Insert
 	}
 
-	if err := s.Authority().CheckOpen(s.CurrentRole().OID, src.oid); err != nil {
-		return err
+	if s.Database().IsClosed(src.oid) {
+		if err := s.Authority().CheckOpen(s.CurrentRole().OID, src.oid); err != nil {
+			return err
+		}
 	}
 
 	err := s.CheckRelationPrivilege(src.oid, needed)

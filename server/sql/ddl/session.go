@@ -169,6 +169,8 @@ type Notices interface {
 	ClientError(err error) *sqlstate.Error
 	// RestoringDump reports whether the session is restoring a dump.
 	RestoringDump() bool
+	// LoadsPgDump reports whether the script seems to be the output of pg_dump, and not a migration.
+	LoadsPgDump() bool
 	// UnlessSkipping returns nil if the session is restoring a dump with seqd.skip_unsupported. Otherwise it returns
 	// err, whose hint names that setting in dump mode.
 	UnlessSkipping(err error) error

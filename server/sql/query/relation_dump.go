@@ -1,7 +1,8 @@
 package query
 
 import (
-	"strconv"
+	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -21,9 +22,6 @@ type DumpProgress struct {
 	keys      bool   // It has asked for the columns of sequence_keys, as pg_dump does only if it dumps the rows.
 	searched  string // The last statement that noteColumns has searched.
 	positions dumpedPositions
-
-	// maintained is a table whose columns it has asked for, and that has a grant of MAINTAIN, or nil.
-	maintained *engine.Table
 }
 
 // noteLookup updates the DumpProgress, if the client is pg_dump, when the running statement reads a system catalog
@@ -40,34 +38,23 @@ func noteLookup(s Session, catalog string, byName bool) {
 }
 
 // noteColumns is called when the running statement reads pg_attribute. pg_dump lists the OIDs of all its tables in one
-// such statement, so noteColumns derives p.keys and p.maintained from the numbers in its text. p may be nil.
+// such statement, so noteColumns sets p.keys if the text contains the OID of sequence_keys. p may be nil.
 func (p *DumpProgress) noteColumns(db *engine.Database) {
-	if p == nil || p.searched == p.Statement {
+	if p == nil || p.keys || p.searched == p.Statement {
 		return
 	}
 
 	p.searched = p.Statement
-	keysTable := engine.InvalidOID
 	if x, ok := db.Extension(keyext.Name); ok {
-		keysTable = keyext.Tables(db, x)[0].OID
-	}
-
-	for number := range strings.FieldsFuncSeq(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) }) {
-		oid, err := strconv.ParseUint(number, 10, 32)
-		if err != nil || oid == 0 {
-			continue
-		}
-
-		p.keys = p.keys || engine.OID(oid) == keysTable
-		if t, ok := db.TableByOID(engine.OID(oid)); ok && grantsMaintain(t.ACL, t.Owner) {
-			p.maintained = t
-		}
+		numbers := strings.FieldsFunc(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) })
+		keysTable := keyext.Tables(db, x)[0]
+		p.keys = slices.Contains(numbers, fmt.Sprint(uint32(keysTable.OID)))
 	}
 }
 
-// scanForDump records in the DumpProgress that pg_dump scans a catalog, and fails if the dump would change
-// privileges. It returns a scan only for pg_database, pg_description and pg_seclabel. For any other catalog or client
-// it returns nil, and the caller scans as usual.
+// scanForDump records in the DumpProgress that pg_dump scans a catalog, and checks the privileges that the dump would
+// omit. It returns a scan only for pg_database, pg_description and pg_seclabel. For any other catalog or client it
+// returns nil, and the caller scans as usual.
 //
 // The comments or labels announce the keys of each sequence: they include its engine.DumpedKeys, so that the server
 // that loads the dump can detect missing keys. The announcement is part of the sequence's comment. pg_dump reads the
@@ -86,14 +73,11 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 		progress.noteColumns(s.Database())
 	case "pg_auth_members": // Only pg_dumpall reads it.
 		return nil, checkDumpedMemberships(s.Catalog())
-	case "pg_init_privs":
-		if progress.schema { // pg_dump reads it this late only if it dumps privileges.
-			return nil, checkDumpedMaintain(s, progress.maintained)
-		}
 	case "pg_database":
 		return rowsScan(syscat.ScanDatabasesForDump(s)), nil
 	case "pg_default_acl":
 		progress.schema = true
+		warnOfMaintain(s)
 	}
 
 	if name != "pg_description" && name != "pg_seclabel" {

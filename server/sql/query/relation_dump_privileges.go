@@ -8,8 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// pg_dump and pg_dumpall treat seqd as PostgreSQL 15, so they cannot write the privileges of later versions. They fail
-// if the copy would have other privileges than the source.
+// pg_dump and pg_dumpall treat seqd as PostgreSQL 15, so they cannot write the privileges of later versions.
 
 // checkDumpedMemberships returns an error if a GRANT without the options INHERIT and SET would change a membership.
 func checkDumpedMemberships(c *engine.Catalog) (err error) {
@@ -30,26 +29,30 @@ func checkDumpedMemberships(c *engine.Catalog) (err error) {
 	return err
 }
 
-// checkDumpedMaintain returns an error if a dump with privileges would lose a grant of MAINTAIN. t is a dumped table
-// that has such a grant, or nil.
-func checkDumpedMaintain(s Session, t *engine.Table) error {
-	const hint = "Revoke the privilege, pass --no-privileges, or use seqd backup."
-	if t != nil {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"cannot dump the MAINTAIN privilege on table \"%s\"", t.Name).WithHint(hint)
+// warnOfMaintain sends a warning if the database has a grant of the MAINTAIN privilege. A copy without it only rejects
+// more statements, whereas an error would let any owner block the database's dumps.
+func warnOfMaintain(s Session) {
+	if grantsMaintain(s.Database()) {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits grants of the MAINTAIN privilege").
+			WithHint("Grant the privilege again after you restore the dump, or use seqd backup."))
 	}
+}
 
-	for o := range s.Database().Objects {
-		if d, ok := o.(*engine.DefaultACL); ok && grantsMaintain(d.ACL, d.Role) {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot dump default privileges that include MAINTAIN").
-				WithDetail("The catalog pg_default_acl lists them.").WithHint(hint)
+// grantsMaintain reports whether a table's privileges or the default privileges of a database include MAINTAIN.
+func grantsMaintain(d *engine.Database) bool {
+	for o := range d.Objects {
+		var list acl.ACL
+		switch o := o.(type) {
+		case *engine.Table:
+			list = o.ACL
+		case *engine.DefaultACL:
+			list = o.ACL
+		}
+
+		if slices.ContainsFunc(list, func(i acl.Item) bool { return i.Granted&acl.Maintain != 0 }) {
+			return true
 		}
 	}
 
-	return nil
-}
-
-// grantsMaintain reports whether list grants MAINTAIN to a role other than the owner, who does not need it.
-func grantsMaintain(list acl.ACL, owner engine.OID) bool {
-	return slices.ContainsFunc(list, func(i acl.Item) bool { return i.Granted&acl.Maintain != 0 && i.Grantee != owner })
+	return false
 }
