@@ -112,13 +112,17 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 				strings.ToUpper(option.name))
 		}
 
-		values[option.name] = sqlstate.Clip(text)
+		if len(text) > sqlstate.MaxQuoted {
+			return nil, errTooLong()
+		}
+
+		values[option.name] = text
 	}
 
 	return values, nil
 }
 
-// message fills the placeholders of the format. Like every message, the result is truncated at sqlstate.MaxQuoted.
+// message fills the placeholders of the format.
 func (s *raise) message(f *frame) (string, error) {
 	var message strings.Builder
 	message.WriteString(s.format[0])
@@ -131,12 +135,23 @@ func (s *raise) message(f *frame) (string, error) {
 		if isNull {
 			text = "<NULL>"
 		}
-		if message.Len() <= sqlstate.MaxQuoted {
-			message.WriteString(sqlstate.Clip(text) + s.format[i+1])
+		if message.Len()+len(text) > sqlstate.MaxQuoted {
+			return "", errTooLong()
 		}
+		message.WriteString(text + s.format[i+1])
 	}
 
-	return sqlstate.Clip(message.String()), nil
+	if message.Len() > sqlstate.MaxQuoted {
+		return "", errTooLong()
+	}
+
+	return message.String(), nil
+}
+
+// errTooLong returns the error for a text that does not fit in a field of an error or a notice.
+func errTooLong() error {
+	return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "text of RAISE or ASSERT is longer than %d bytes",
+		sqlstate.MaxQuoted).WithHint("Shorten the text, for example with left().")
 }
 
 func (s *assert) exec(f *frame) (flow, error) {
@@ -150,6 +165,8 @@ func (s *assert) exec(f *frame) (flow, error) {
 	if s.message != nil {
 		if message, isNull, err := f.evalText(s.message); err != nil {
 			return flowNext, err
+		} else if len(message) > sqlstate.MaxQuoted {
+			return flowNext, errTooLong()
 		} else if !isNull {
 			return flowNext, sqlstate.New(assertFailure, message)
 		}
