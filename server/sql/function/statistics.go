@@ -25,6 +25,10 @@ func init() {
 		"pg_indexes_size": func(s Session, _ *Call, a []Value) (Value, error) {
 			return pgtypes.NewInt(indexesSize(s, a[0].OID())), nil
 		},
+		"pg_stat_get_live_tuples": func(s Session, _ *Call, a []Value) (Value, error) {
+			defer s.IgnoreReads()()
+			return pgtypes.NewInt(int64(s.Rows(engine.OID(a[0].OID())).Len())), nil
+		},
 		"pg_database_size_oid":    databaseSize,
 		"pg_database_size_name":   databaseSize,
 		"pg_tablespace_size_oid":  func(s Session, c *Call, a []Value) (Value, error) { return databaseSize(s, c, a) },
