@@ -85,7 +85,7 @@ func eachNamed(o Object, visit func(named, by OID)) {
 
 		visitType(o.Domain.Type, o.OID)
 		visitType(o.Domain.Over, o.OID)
-		for _, seq := range SequencesIn(o.Domain.Default) {
+		for _, seq := range RelationsNamed(o.Domain.Default) {
 			visit(seq, o.OID)
 		}
 

@@ -233,7 +233,7 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 		return d.dependentsOfType(r)
 
 	case ClassFunction:
-		return d.dependentsOfFunction(r.OID)
+		return d.dependentExpressions(r.OID, namesType)
 
 	case ClassConstraint:
 		if t, ok := d.TableByOID(r.Table); ok {
@@ -243,8 +243,11 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 		}
 
 	case ClassRelation:
+		if r.Sub == 0 {
+			list = d.dependentExpressions(r.OID, namesRelation)
+		}
 		if t, ok := d.TableByOID(r.OID); ok {
-			return d.dependentsOfTable(t, int16(r.Sub))
+			return append(list, d.dependentsOfTable(t, int16(r.Sub))...)
 		}
 
 		if i, ok := d.IndexByOID(r.OID); ok {
@@ -257,45 +260,17 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 				return true
 			})
 		}
-
-		d.DefaultUsers(r.OID, func(t *Table) bool {
-			for k := range t.Columns {
-				if x := t.Columns[k].Default; x != nil && slices.Contains(x.Sequences, r.OID) {
-					add(DefaultRef(t.OID, x.OID), false)
-				}
-			}
-
-			for k := range t.Constraints {
-				if c := &t.Constraints[k]; c.Kind == ConstraintCheck && slices.Contains(SequencesIn(c.Check), r.OID) {
-					add(ConstraintRef(t.OID, c.OID), false)
-				}
-			}
-
-			for k := range t.Triggers {
-				if slices.Contains(SequencesIn(t.Triggers[k].When), r.OID) {
-					add(TriggerRef(t.OID, t.Triggers[k].OID), false)
-				}
-			}
-
-			return true
-		})
-
-		if _, ok := d.SequenceByOID(r.OID); ok {
-			for _, t := range d.DomainsUsing(r.OID) {
-				add(Ref{Class: ClassType, OID: t.OID}, false)
-			}
-		}
 	}
 
 	return list
 }
 
 // dependentsOfType returns the domains, columns and expressions that use a type, and the constraints of a domain that
-// can also be dropped with a function.
+// can also be dropped with a function or a relation.
 func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	if t, ok := d.TypeByOID(r.OID); ok && t.OID == r.OID && t.Domain != nil {
 		for _, c := range t.Domain.Checks {
-			if FunctionsIn(c.Check) != nil {
+			if FunctionsIn(c.Check) != nil || RelationsNamed(c.Check) != nil {
 				list = append(list, dependent{Ref: ConstraintRef(t.OID, c.OID), silent: true})
 			}
 		}
@@ -315,7 +290,7 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 			}
 		}
 
-		for _, x := range d.refsNamingType(t, r.OID) {
+		for _, x := range d.refsNaming(t, r.OID, namesType) {
 			if !slices.ContainsFunc(list[first:], func(known dependent) bool { return known.Ref == x }) {
 				list = append(list, dependent{Ref: x})
 			}

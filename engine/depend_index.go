@@ -11,14 +11,17 @@ import (
 // lookup indexes of a Database, it is not stored in snapshots.
 type dependIndex struct {
 	// users holds the pairs (type, function or role; table, index, type or function that refers to it), the pairs
-	// (sequence, domain or function whose default uses it), and the pairs (schema, function in it).
+	// (relation, domain or function whose default uses it), and the pairs (schema, function in it).
 	users pairs
+	// naming holds the pairs (relation; table, index or domain that names it in an expression) that users and
+	// Database.defaults lack. They are separate because a commit must not fail because of them.
+	naming pairs
 	// constraintNames counts the table constraints with each name. It is keyed by relationName(schema, name).
 	constraintNames table[string, int]
 }
 
 func (x *dependIndex) fork() dependIndex {
-	return dependIndex{users: x.users.fork(), constraintNames: tableFork(x.constraintNames)}
+	return dependIndex{users: x.users.fork(), naming: x.naming.fork(), constraintNames: tableFork(x.constraintNames)}
 }
 
 // update adds an object to the index if by is +1, and removes it if by is -1.
@@ -55,6 +58,53 @@ func (x *dependIndex) update(o Object, by int) {
 	for _, role := range rolesOf(o) {
 		note(role)
 	}
+
+	for _, relation := range otherRelationsNamed(o) {
+		if by > 0 {
+			x.naming.add(relation, o.Key().OID)
+		} else {
+			x.naming.remove(relation, o.Key().OID)
+		}
+	}
+}
+
+// otherRelationsNamed returns the relations that dependIndex.naming lists for an object.
+func otherRelationsNamed(o Object) []OID {
+	var texts []string
+	switch o := o.(type) {
+	case *Table:
+		for i := range o.Columns {
+			if d := o.Columns[i].Default; d != nil {
+				texts = append(texts, d.Pieces...)
+			}
+		}
+	case *Index:
+		texts = append(texts, o.Predicate)
+		for _, c := range o.Columns {
+			texts = append(texts, c.Expression)
+		}
+	case *Type:
+		if o.Domain != nil {
+			for i := range o.Domain.Checks {
+				texts = append(texts, o.Domain.Checks[i].Check)
+			}
+		}
+	}
+
+	return RelationsNamed(texts...)
+}
+
+// usersOf returns the objects that use a type, a function or a relation, in OID order.
+func (x *dependIndex) usersOf(oid OID) (list []OID) {
+	add := func(user OID) bool {
+		list = append(list, user)
+		return true
+	}
+
+	x.users.eachSecond(oid, add)
+	x.naming.eachSecond(oid, add)
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // countConstraint changes the number of constraints that have the given key in constraintNames.
@@ -90,7 +140,7 @@ func (t *Table) eachType(visit func(OID)) {
 	}
 }
 
-// eachUse calls visit for the types that a domain uses and that can be dropped, and for the sequences in its default.
+// eachUse calls visit for the types that a domain uses and that can be dropped, and for the relations in its default.
 func (d *Domain) eachUse(visit func(OID)) {
 	eachDroppable(visit, d.Type, d.Over)
 	eachTypeIn(d.Default, visit)
@@ -98,7 +148,7 @@ func (d *Domain) eachUse(visit func(OID)) {
 		eachTypeIn(d.Checks[i].Check, visit)
 	}
 
-	for _, sequence := range SequencesIn(d.Default) {
+	for _, sequence := range RelationsNamed(d.Default) {
 		visit(sequence)
 	}
 }
@@ -135,29 +185,27 @@ func (d *Database) HasConstraint(schema OID, name string) bool {
 // result is in OID order.
 func (d *Database) TablesUsing(types ...OID) (list []*Table) {
 	for _, typ := range types {
-		d.depends.users.eachSecond(typ, func(user OID) bool {
+		for _, user := range d.depends.usersOf(typ) {
 			if i, ok := denseGet(d.indexes, user); ok {
 				user = i.Table
 			}
 			if t, ok := denseGet(d.tables, user); ok {
 				list = append(list, t)
 			}
-			return true
-		})
+		}
 	}
 
 	slices.SortFunc(list, func(a, b *Table) int { return cmp.Compare(a.OID, b.OID) })
 	return slices.Compact(list)
 }
 
-// DomainsUsing returns the domains that use a type or a sequence directly, in OID order.
+// DomainsUsing returns the domains that use a type or a relation directly, in OID order.
 func (d *Database) DomainsUsing(oid OID) (list []*Type) {
-	d.depends.users.eachSecond(oid, func(user OID) bool {
+	for _, user := range d.depends.usersOf(oid) {
 		if t, ok := denseGet(d.types, user); ok && t.Domain != nil {
 			list = append(list, t)
 		}
-		return true
-	})
+	}
 
 	return list
 }

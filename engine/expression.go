@@ -7,22 +7,26 @@ import (
 	"strings"
 )
 
-// sequenceByOID matches a sequence reference in the stored text of a check constraint or domain expression.
-// Sequences are stored by OID, as in nextval('16401'::regclass). This is valid SQL, and it stays correct when the
-// sequence is renamed. Column defaults store their sequences separately (see Default).
+// relationByOID matches a reference to a sequence or another relation in the text of a stored expression. Relations are
+// stored by OID, as in nextval('16401'::regclass). This is valid SQL, and it stays correct when the relation is renamed.
+// Column defaults store their sequences separately (see Default).
+var relationByOID = regexp.MustCompile(`'([0-9]+)'::regclass`)
 
-var sequenceByOID = regexp.MustCompile(`'([0-9]+)'::regclass`)
-
-// SequenceText returns the literal that refers to a sequence in a stored expression.
-func SequenceText(oid OID) string {
+// RelationText returns the literal that refers to a relation in a stored expression.
+func RelationText(oid OID) string {
 	return "'" + strconv.FormatUint(uint64(oid), 10) + "'::regclass"
 }
 
-// ShowSequences returns the text of an expression with each sequence reference replaced. It calls show() with the
-// sequence's OID to get the replacement.
-func ShowSequences(text string, show func(OID) string) string {
-	return sequenceByOID.ReplaceAllStringFunc(text, func(found string) string {
-		oid, err := strconv.ParseUint(sequenceByOID.FindStringSubmatch(found)[1], 10, 32)
+// ShowRelations returns the text of an expression with each reference to a relation replaced. It calls show() with the
+// relation's OID to get the replacement.
+func ShowRelations(text string, show func(OID) string) string {
+	if !strings.Contains(text, "'::regclass") {
+		return text
+	}
+
+	return relationByOID.ReplaceAllStringFunc(text, func(found string) string {
+		digits, _, _ := strings.Cut(found[1:], "'")
+		oid, err := strconv.ParseUint(digits, 10, 32)
 		if err != nil {
 			return found
 		}
@@ -30,16 +34,25 @@ func ShowSequences(text string, show func(OID) string) string {
 	})
 }
 
-// SequencesIn returns the distinct sequences that a stored expression refers to.
-func SequencesIn(text string) (list []OID) {
-	ShowSequences(text, func(oid OID) string {
-		if !slices.Contains(list, oid) {
-			list = append(list, oid)
-		}
-		return ""
-	})
+// RelationsNamed returns the distinct relations that stored expressions refer to.
+func RelationsNamed(texts ...string) (list []OID) {
+	seen := map[OID]bool{}
+	for _, text := range texts {
+		ShowRelations(text, func(oid OID) string {
+			if !seen[oid] {
+				seen[oid] = true
+				list = append(list, oid)
+			}
+			return ""
+		})
+	}
 
 	return list
+}
+
+// namesRelation reports whether a stored expression refers to the given relation.
+func namesRelation(text string, relation OID) bool {
+	return strings.Contains(text, RelationText(relation))
 }
 
 // namesType reports whether a stored expression refers to the given enum or domain, or to its array type. In the
@@ -48,14 +61,16 @@ func namesType(text string, typ OID) bool {
 	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03")
 }
 
-// refsNamingType returns the parts of table t that use the type or function typ in an expression. They can be
-// defaults, generated columns, check constraints, triggers or indexes. They depend on a type even if no column has it.
-func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
+// refsNaming returns the parts of table t that use a type, function or relation in an expression. They can be defaults,
+// generated columns, check constraints, triggers or indexes. They depend on a type even if no column has it. names is
+// namesType or namesRelation.
+func (d *Database) refsNaming(t *Table, oid OID, names func(string, OID) bool) (list []Ref) {
+	uses := func(text string) bool { return names(text, oid) }
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		switch {
-		case c.Default == nil ||
-			!slices.ContainsFunc(c.Default.Pieces, func(text string) bool { return namesType(text, typ) }):
+		case c.Default == nil:
+		case !slices.Contains(c.Default.Sequences, oid) && !slices.ContainsFunc(c.Default.Pieces, uses):
 		case c.Generated:
 			list = append(list, TableRef(t.OID, int16(i+1)))
 		default:
@@ -64,20 +79,19 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	}
 
 	for i := range t.Constraints {
-		if c := &t.Constraints[i]; c.Kind == ConstraintCheck && namesType(c.Check, typ) {
+		if c := &t.Constraints[i]; c.Kind == ConstraintCheck && uses(c.Check) {
 			list = append(list, ConstraintRef(t.OID, c.OID))
 		}
 	}
 
 	for i := range t.Triggers {
-		if x := &t.Triggers[i]; x.Function == typ || namesType(x.When, typ) {
+		if x := &t.Triggers[i]; x.Function == oid || uses(x.When) {
 			list = append(list, TriggerRef(t.OID, x.OID))
 		}
 	}
 
 	d.IndexesOf(t.OID, func(i *Index) bool {
-		if namesType(i.Predicate, typ) ||
-			slices.ContainsFunc(i.Columns, func(c IndexColumn) bool { return namesType(c.Expression, typ) }) {
+		if uses(i.Predicate) || slices.ContainsFunc(i.Columns, func(c IndexColumn) bool { return uses(c.Expression) }) {
 			list = append(list, TableRef(i.OID, 0))
 		}
 		return true
@@ -86,17 +100,47 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	return list
 }
 
-// eachCheckSequence calls yield for every sequence used in a check constraint or trigger condition of the table.
+// dependentExpressions returns the parts of tables and domains whose expressions use a function or a relation.
+func (d *Database) dependentExpressions(oid OID, names func(string, OID) bool) (list []dependent) {
+	tables := d.TablesUsing(oid)
+	d.DefaultUsers(oid, func(t *Table) bool {
+		tables = append(tables, t)
+		return true
+	})
+
+	for _, t := range tables {
+		for _, x := range d.refsNaming(t, oid, names) {
+			list = append(list, dependent{Ref: x})
+		}
+	}
+
+	for _, t := range d.DomainsUsing(oid) {
+		if names(t.Domain.Default, oid) {
+			list = append(list, dependent{Ref: Ref{Class: ClassType, OID: t.OID}})
+			continue
+		}
+
+		for _, c := range t.Domain.Checks {
+			if names(c.Check, oid) {
+				list = append(list, dependent{Ref: ConstraintRef(t.OID, c.OID)})
+			}
+		}
+	}
+
+	return list
+}
+
+// eachCheckSequence calls yield for every relation used in a check constraint or trigger condition of the table.
 func (t *Table) eachCheckSequence(yield func(OID)) {
 	for i := range t.Triggers {
-		for _, oid := range SequencesIn(t.Triggers[i].When) {
+		for _, oid := range RelationsNamed(t.Triggers[i].When) {
 			yield(oid)
 		}
 	}
 
 	for i := range t.Constraints {
 		if t.Constraints[i].Kind == ConstraintCheck {
-			for _, oid := range SequencesIn(t.Constraints[i].Check) {
+			for _, oid := range RelationsNamed(t.Constraints[i].Check) {
 				yield(oid)
 			}
 		}

@@ -58,7 +58,7 @@ func (f *Function) eachUse(visit func(OID)) {
 
 	for i := range f.Params {
 		eachTypeIn(f.Params[i].Default, visit)
-		for _, sequence := range SequencesIn(f.Params[i].Default) {
+		for _, sequence := range RelationsNamed(f.Params[i].Default) {
 			visit(sequence)
 		}
 	}
@@ -106,30 +106,6 @@ func (d *Database) dependentFunctions(r Ref) (list []dependent) {
 		}
 
 		list = append(list, x)
-	}
-
-	return list
-}
-
-// dependentsOfFunction returns the parts of tables and domains that call a function.
-func (d *Database) dependentsOfFunction(function OID) (list []dependent) {
-	for _, t := range d.TablesUsing(function) {
-		for _, x := range d.refsNamingType(t, function) {
-			list = append(list, dependent{Ref: x})
-		}
-	}
-
-	for _, t := range d.DomainsUsing(function) {
-		if namesType(t.Domain.Default, function) {
-			list = append(list, dependent{Ref: Ref{Class: ClassType, OID: t.OID}})
-			continue
-		}
-
-		for _, c := range t.Domain.Checks {
-			if namesType(c.Check, function) {
-				list = append(list, dependent{Ref: ConstraintRef(t.OID, c.OID)})
-			}
-		}
 	}
 
 	return list

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"seqd/engine/acl"
 )
@@ -89,11 +90,11 @@ type Default struct {
 // Text returns the expression as SQL. It calls name() to format each sequence reference, such as the 's'::regclass
 // in nextval('s'::regclass).
 func (d *Default) Text(name func(OID) string) string {
-	text := d.Pieces[0]
+	parts := []string{d.Pieces[0]}
 	for i, oid := range d.Sequences {
-		text += name(oid) + d.Pieces[i+1]
+		parts = append(parts, name(oid), d.Pieces[i+1])
 	}
-	return text
+	return strings.Join(parts, "")
 }
 
 // ConstraintKind is pg_constraint.contype.

@@ -39,8 +39,8 @@
 //     checked before any AFTER trigger fires.
 //   - COPY FROM checks unique constraints for each row, so it can report another error first.
 //   - An expression with a subscript, a row constructor or special syntax is stored and shown as written.
-//   - In a stored expression, a constant such as 't'::regclass becomes text with its schema. Unless it names a
-//     sequence, it does not follow a rename.
+//   - In a stored expression of a table or a domain, a regclass array constant is shown as ARRAY[…]. A constant of the
+//     types regtype, regproc and regprocedure becomes text with its schema, and does not follow a rename.
 //   - CREATE TABLE AS runs the writes of its WITH clause before it creates the table, so their triggers cannot use it.
 //   - A stored expression is shown without "pg_catalog." before a built-in function that the search path hides.
 //   - RENAME VALUE does not update the expressions of other sessions' temporary tables.
@@ -52,14 +52,13 @@
 //   - The columns ctid and xmin both contain a row number, which changes when the row is updated.
 //   - REPLICA IDENTITY is ignored, and so are the operator classes of pg_trgm.
 //   - Case conversion lacks ICU's special cases, such as ß to SS.
-//   - A regular expression that is valid only in Go's syntax follows Go's rules throughout, so \b is a word boundary.
+//   - In a function or another stored definition, a regular expression that is valid only in Go's syntax follows Go's
+//     rules throughout, so \b is a word boundary. A new definition can have one only if it is not a constant.
 //
 // # Functions
 //
 //   - SQL functions are not inlined, and calls can be nested at most 1,000 levels deep.
 //   - An assignment to an array element copies the array. To build a large array, use array_agg.
-//   - The message of RAISE is truncated after 64 kB.
-//   - pg_typeof reports the base type of a domain.
 //   - The extension hstore supports only its constructors, and pg_trgm only show_trgm, similarity and similarity_dist.
 //
 // # Views

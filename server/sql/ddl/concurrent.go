@@ -53,6 +53,12 @@ func (c changes) Put(o engine.Object) error {
 	if err := c.pinSequences(old, o); err != nil {
 		return err
 	}
+	if err := c.s.rejectTemporaryRelations(old, o); err != nil {
+		return err
+	}
+	if err := c.s.rejectGoPatterns(old, o); err != nil {
+		return err
+	}
 
 	return c.Tx.Put(o)
 }
@@ -84,11 +90,11 @@ func defaultSequences(o engine.Object) (list []engine.OID) {
 	switch o := o.(type) {
 	case *engine.Type:
 		if o.Domain != nil {
-			list = engine.SequencesIn(o.Domain.Default)
+			list = engine.RelationsNamed(o.Domain.Default)
 		}
 	case *engine.Function:
 		for i := range o.Params {
-			list = append(list, engine.SequencesIn(o.Params[i].Default)...)
+			list = append(list, engine.RelationsNamed(o.Params[i].Default)...)
 		}
 	}
 

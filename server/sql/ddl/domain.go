@@ -138,8 +138,8 @@ func (s *executor) setDomainDefault(t *engine.Type, x parser.Expr, text string) 
 
 	if canonical, ok := query.CanonicalText(x, s.Evaluator(), nil, typ, t.Domain.Typmod); ok {
 		text = canonical
-	} else {
-		text = query.StoredAsWritten(s.Evaluator(), text, nil)
+	} else if text, err = query.StoredAsWritten(s.Evaluator(), text, nil); err != nil {
+		return err
 	}
 
 	t.Domain.Default = text
@@ -242,7 +242,7 @@ func (s *executor) putDomain(t *engine.Type) error {
 	if err := s.Changes().Put(t); err != nil {
 		return err
 	}
-	return s.fitEach(engine.SequencesIn(t.Domain.Default))
+	return s.fitEach(engine.RelationsNamed(t.Domain.Default))
 }
 
 // alterDomainConstraint drops, renames or validates a constraint of a domain.

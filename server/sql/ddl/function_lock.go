@@ -139,7 +139,7 @@ func usesTemporaryRelation(f *engine.Function) bool {
 		table, _ := engine.TypedTable(typ)
 		return engine.IsTemporary(table)
 	}) || slices.ContainsFunc(f.Params, func(p engine.FunctionParam) bool {
-		return slices.ContainsFunc(engine.SequencesIn(p.Default), engine.IsTemporary)
+		return slices.ContainsFunc(engine.RelationsNamed(p.Default), engine.IsTemporary)
 	}) || slices.ContainsFunc(f.BodyUses(), func(u engine.Use) bool {
 		return u.Class == engine.ClassRelation && engine.IsTemporary(u.OID)
 	})

@@ -161,7 +161,7 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 		return text, nil
 	}
 
-	return query.StoredAsWritten(ev, p.DefaultText, nil), nil
+	return query.StoredAsWritten(ev, p.DefaultText, nil)
 }
 
 // Families of polymorphic types, and their range types. The order is that of PostgreSQL's messages.

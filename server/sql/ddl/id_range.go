@@ -279,7 +279,7 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 
 	const column, domain = "column \"%s\" of table \"%s\"", "domain \"%s\""
 	for _, t := range s.Database().DomainsUsing(seq.OID) {
-		if t.Domain.Default != "nextval("+engine.SequenceText(seq.OID)+")" {
+		if t.Domain.Default != "nextval("+engine.RelationText(seq.OID)+")" {
 			note(0, domain, t.Name)
 		}
 		note(largestID(&engine.Column{Type: t.Domain.Type, Typmod: t.Domain.Typmod}), domain, t.Name)

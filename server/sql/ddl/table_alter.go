@@ -301,7 +301,7 @@ func (k *columnMaker) defaultStillFits() error {
 	}
 
 	ev := k.s.Evaluator()
-	x, err := query.ParseStored(ev, k.c.Default.Text(engine.SequenceText))
+	x, err := query.ParseStored(ev, k.c.Default.Text(engine.RelationText))
 	if err == nil {
 		_, err = query.CheckDefault(x, ev, k.c.Name, pgtypes.OID(k.c.Type), k.c.Typmod)
 	}

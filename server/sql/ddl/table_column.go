@@ -3,7 +3,6 @@ package ddl
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"seqd/engine"
 	"seqd/engine/acl"
@@ -375,7 +374,10 @@ func (k *columnMaker) setDefault(x parser.Expr, text string) error {
 		return err
 	}
 
-	d := k.defaultText(x, text)
+	d, err := k.defaultText(x, text)
+	if err != nil {
+		return err
+	}
 	if d.OID, err = k.s.NewOID(k.table.Persistence); err != nil {
 		return err
 	}
@@ -386,10 +388,10 @@ func (k *columnMaker) setDefault(x parser.Expr, text string) error {
 
 // defaultText builds the default that pg_get_expr shows. The default refers to sequences by OID, so it remains valid
 // when a sequence is renamed, and it prevents the sequence from being dropped.
-func (k *columnMaker) defaultText(x parser.Expr, text string) *engine.Default {
+func (k *columnMaker) defaultText(x parser.Expr, text string) (_ *engine.Default, err error) {
 	pieces, sequences, ok := query.CanonicalDefault(x, k.s.Evaluator(), pgtypes.OID(k.c.Type), k.c.Typmod)
 	if !ok {
-		pieces, sequences = query.DefaultAsWritten(k.s.Evaluator(), strings.TrimSpace(text))
+		pieces, sequences, err = query.DefaultAsWritten(k.s.Evaluator(), text)
 	}
-	return &engine.Default{Pieces: pieces, Sequences: sequences}
+	return &engine.Default{Pieces: pieces, Sequences: sequences}, err
 }

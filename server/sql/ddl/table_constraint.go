@@ -136,11 +136,11 @@ func (m *tableMaker) addConstraint(c *parser.Constraint) error {
 
 // canonical returns an expression over the table's columns as PostgreSQL would show it. If the expression has parts
 // that seqd does not analyze, canonical returns it as it was written.
-func (s *executor) canonical(x parser.Expr, written string, t *engine.Table) string {
+func (s *executor) canonical(x parser.Expr, written string, t *engine.Table) (string, error) {
 	if text, ok := query.CanonicalText(x, s.Evaluator(), t, 0, -1); ok {
-		return text
+		return text, nil
 	}
-	return query.StoredAsWritten(s.Evaluator(), strings.TrimSpace(written), t)
+	return query.StoredAsWritten(s.Evaluator(), written, t)
 }
 
 // check creates a CHECK constraint.
@@ -169,7 +169,12 @@ func (m *tableMaker) check(c *parser.Constraint, made *engine.Constraint) error 
 		return err
 	}
 
-	made.Kind, made.Check = engine.ConstraintCheck, m.s.canonical(c.Expr, c.Text, m.table)
+	check, err := m.s.canonical(c.Expr, c.Text, m.table)
+	if err != nil {
+		return err
+	}
+
+	made.Kind, made.Check = engine.ConstraintCheck, check
 	if err := m.s.checkRunnable(made.Check); err != nil {
 		return err
 	}

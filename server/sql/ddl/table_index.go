@@ -51,7 +51,9 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 		if err := query.CheckIndexPredicate(c.Where, s.Evaluator(), t, s.RestoringDump()); err != nil {
 			return "", err
 		}
-		index.Predicate = s.canonical(c.Where, c.WhereText, t)
+		if index.Predicate, err = s.canonical(c.Where, c.WhereText, t); err != nil {
+			return "", err
+		}
 	}
 
 	var names []string
@@ -135,13 +137,9 @@ func (s *executor) indexColumn(
 	} else if err := query.CheckIndexExpression(e.Expr, s.Evaluator(), t, s.RestoringDump()); err != nil {
 		return c, "", err
 	} else {
-		c.Expression, name = query.StoredAsWritten(s.Evaluator(), strings.TrimSpace(e.Text), t),
-			query.IndexColumnName(s.Evaluator(), e.Expr)
-		if text, ok := query.CanonicalText(e.Expr, s.Evaluator(), t, 0, -1); ok {
-			c.Expression = text
-			if !looksLikeFunction(e.Expr) {
-				c.Expression = "(" + text + ")"
-			}
+		name = query.IndexColumnName(s.Evaluator(), e.Expr)
+		if c.Expression, err = s.keyText(t, e); err != nil {
+			return c, "", err
 		}
 	}
 
@@ -161,6 +159,19 @@ func (s *executor) indexColumn(
 	}
 
 	return c, name, err
+}
+
+// keyText returns the text to store for an index key that is an expression.
+func (s *executor) keyText(t *engine.Table, e *parser.IndexElem) (string, error) {
+	text, ok := query.CanonicalText(e.Expr, s.Evaluator(), t, 0, -1)
+	switch {
+	case !ok:
+		return query.StoredAsWritten(s.Evaluator(), e.Text, t)
+	case looksLikeFunction(e.Expr):
+		return text, nil
+	}
+
+	return "(" + text + ")", nil
 }
 
 // simplified returns an index element in PostgreSQL's normal form (ComputeIndexAttrs). An outermost COLLATE is the

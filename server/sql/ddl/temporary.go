@@ -35,6 +35,22 @@ func CheckTemporaryUses(c *engine.Commit) error {
 	return nil
 }
 
+// rejectTemporaryRelations rejects a permanent object whose expressions start to name a temporary relation. Its OID
+// means nothing to other sessions. CheckTemporaryUses handles the sequences in column defaults.
+func (s *executor) rejectTemporaryRelations(old, o engine.Object) error {
+	if engine.IsTemporary(o.Key().OID) {
+		return nil
+	}
+
+	for _, oid := range engine.RelationsNamed(newTexts(storedExpressions(old), storedExpressions(o))...) {
+		if _, exists := s.Database().RelationByOID(oid); exists && engine.IsTemporary(oid) {
+			return errTemporaryDependency("table or sequence")
+		}
+	}
+
+	return nil
+}
+
 func usesTemporarySequence(c engine.Column) bool {
 	return c.Default != nil && slices.ContainsFunc(c.Default.Sequences, engine.IsTemporary)
 }

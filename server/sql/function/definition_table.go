@@ -26,7 +26,7 @@ func expressionText(s Session, _ *Call, a []Value) (Value, error) {
 	s.Meter().Grow(a[0].Size())
 	list := syscat.TreeList(a[0].Text())
 	for i, tree := range list {
-		list[i] = syscat.TreeText(tree, engine.SequenceText)
+		list[i] = syscat.TreeText(tree, engine.RelationText)
 		// A nextval call has only one form.
 		if known && !(syscat.HasMark(tree) && strings.HasPrefix(tree, "nextval(")) {
 			list[i] = s.ShownText(list[i], t, len(a) > 2 && a[2].Bool())
@@ -55,7 +55,7 @@ func tableIndexDefinition(s Session, ix *engine.Index, column int64, pretty bool
 		if column < 0 || column > int64(len(cols)) {
 			return pgtypes.NewText(""), nil
 		}
-		return pgtypes.NewText(namespace.NameTypes(s, cols[column-1])), nil
+		return pgtypes.NewText(namespace.NameObjects(s, cols[column-1])), nil
 	}
 
 	table := namespace.RelationName(s, t.OID)
@@ -81,7 +81,7 @@ func tableIndexDefinition(s Session, ix *engine.Index, column int64, pretty bool
 		def += " WHERE " + s.ShownText(ix.Predicate, t, pretty)
 	}
 
-	return pgtypes.NewText(namespace.NameTypes(s, def)), nil
+	return pgtypes.NewText(namespace.NameObjects(s, def)), nil
 }
 
 func indexColumn(s Session, t *engine.Table, c *engine.IndexColumn, full, pretty bool) string {

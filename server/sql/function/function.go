@@ -190,19 +190,35 @@ func FindUnicode(fn *builtin.Function) *Implementation {
 		return &Implementation{Metered: metered, AnySize: true}
 	}
 
-	ascii := Find(fn)
-	if ascii == nil || !strings.Contains(fn.Source, "regex") || len(fn.Args) < 2 {
-		return nil
+	if ascii := Find(fn); ascii != nil && takesPattern(fn) {
+		return withPattern(ascii, scalar.UnicodePattern)
 	}
 
-	impl := *ascii
-	if ascii.Metered != nil {
-		impl.Metered = func(m *meter.Meter, a []Value) (Value, error) {
-			return ascii.Metered(m, scalar.UnicodePattern(a))
-		}
+	return nil
+}
+
+// ForStored adapts the implementation of a function to a stored definition, whose regular expressions may have Go's
+// syntax.
+func ForStored(fn *builtin.Function, impl *Implementation) *Implementation {
+	if !takesPattern(fn) {
+		return impl
 	}
-	if ascii.Set != nil {
-		impl.Set = func(s Session, c *Call, a []Value) (Set, error) { return ascii.Set(s, c, scalar.UnicodePattern(a)) }
+	return withPattern(impl, scalar.StoredPattern)
+}
+
+// takesPattern reports whether the second argument of a function is a regular expression.
+func takesPattern(fn *builtin.Function) bool {
+	return strings.Contains(fn.Source, "regex") && len(fn.Args) >= 2
+}
+
+// withPattern returns an implementation that calls plain with the arguments that adapt returns.
+func withPattern(plain *Implementation, adapt func([]Value) []Value) *Implementation {
+	impl := *plain
+	if plain.Metered != nil {
+		impl.Metered = func(m *meter.Meter, a []Value) (Value, error) { return plain.Metered(m, adapt(a)) }
+	}
+	if plain.Set != nil {
+		impl.Set = func(s Session, c *Call, a []Value) (Set, error) { return plain.Set(s, c, adapt(a)) }
 	}
 
 	return &impl

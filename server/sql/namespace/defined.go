@@ -89,13 +89,13 @@ func NameTypes(s Session, text string) string {
 	})
 }
 
-// NameObjects is like NameTypes, for an expression stored in the catalog. It also inserts the names of sequences.
+// NameObjects is like NameTypes, for an expression stored in the catalog. It also inserts the names of relations.
 func NameObjects(s Session, text string) string {
-	return engine.ShowSequences(NameTypes(s, text), func(oid engine.OID) string {
+	return engine.ShowRelations(NameTypes(s, text), func(oid engine.OID) string {
 		if name := RelationName(s, oid); name != "" {
 			return "'" + strings.ReplaceAll(name, "'", "''") + "'::regclass"
 		}
-		return engine.SequenceText(oid)
+		return engine.RelationText(oid)
 	})
 }
 

@@ -114,7 +114,7 @@ func enforcementWords(c *Constraint) string {
 func (p *parser) textOf(read func() Expr) (Expr, string) {
 	start := p.tok.start
 	e := p.lenientExpr(read)
-	return e, p.textFrom(start)
+	return e, p.expressionFrom(start)
 }
 
 // keyConstraint parses UNIQUE [NULLS [NOT] DISTINCT] or PRIMARY KEY.

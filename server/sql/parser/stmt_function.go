@@ -159,7 +159,7 @@ func (p *parser) createFunction() Statement {
 			if p.got(kwDefault) || p.got('=') {
 				start := p.tok.start
 				param.Default = p.expr()
-				param.DefaultText = p.textFrom(start)
+				param.DefaultText = p.expressionFrom(start)
 			}
 			s.Params = append(s.Params, param)
 		})

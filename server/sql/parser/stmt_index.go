@@ -57,7 +57,7 @@ func (p *parser) indexElem() (e IndexElem) {
 		}
 	}
 
-	e.Text = p.textFrom(start)
+	e.Text = p.expressionFrom(start)
 	if p.got(kwCollate) {
 		e.Collation = p.anyName()
 	}

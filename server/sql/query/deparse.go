@@ -3,6 +3,7 @@ package query
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -54,16 +55,17 @@ func CanonicalDefault(
 }
 
 // DefaultAsWritten is like StoredAsWritten, for a column default. Its results are those of CanonicalDefault.
-func DefaultAsWritten(s Session, written string) (pieces []string, sequences []engine.OID) {
-	text := engine.ShowSequences(StoredAsWritten(s, written, nil), func(oid engine.OID) string {
+func DefaultAsWritten(s Session, written string) (pieces []string, sequences []engine.OID, err error) {
+	text, err := StoredAsWritten(s, written, nil)
+	text = engine.ShowRelations(text, func(oid engine.OID) string {
 		if _, ok := s.Database().SequenceByOID(oid); !ok {
-			return engine.SequenceText(oid)
+			return engine.RelationText(oid)
 		}
 		sequences = append(sequences, oid)
 		return sequenceMark
 	})
 
-	return strings.Split(text, sequenceMark), sequences
+	return strings.Split(text, sequenceMark), sequences, err
 }
 
 // sequenceMark is the placeholder for a sequence, at which the text of a default is split. SQL text cannot contain this
@@ -169,13 +171,13 @@ type deparser struct {
 	indent  int          // Indentation of the next line, in spaces.
 	// sequences collects the OIDs replaced by sequenceMark. If it is nil, sequences are written inline.
 	sequences *[]engine.OID
-	stored    bool        // Write sequences by OID, as the catalog stores them, instead of by name.
+	stored    bool        // Write relations by OID, as the catalog stores them, instead of by name.
 	view      *viewWriter // nil unless the expression is part of a view
 	flat      bool        // The text has only one line.
 	inTrigger bool        // The expression is a WHEN condition, whose columns belong to OLD or NEW.
 	compared  bool        // The text is compared with that of another expression. See arrayCast.
-	// markSequences is set if sequences are written by OID even though stored is false.
-	markSequences bool
+	// markRelations is set if relations are written by OID even though stored is false.
+	markRelations bool
 }
 
 // deparseStored returns the text of an expression in the form that the catalog stores.
@@ -490,11 +492,8 @@ func (d *deparser) constant(c *constExpr, label bool) {
 		return
 	}
 
-	if (d.sequences != nil || d.stored || d.markSequences) && label && c.t == pgtypes.Regclass {
-		if seq, ok := d.s.Database().SequenceByOID(engine.OID(c.v.OID())); ok {
-			d.sequence(seq.OID)
-			return
-		}
+	if label && d.boundRelations(c) {
+		return
 	}
 
 	if d.view != nil && c.t == pgtypes.Regrole {
@@ -534,7 +533,7 @@ func (d *deparser) valueOf(c *constExpr) value {
 	switch {
 	case !namesObject(c.t):
 		return c.v
-	case d.markSequences:
+	case d.markRelations:
 		return namespace.RegValue(d.s, c.t, c.v.OID())
 	case d.view == nil && (d.sequences != nil || d.stored):
 		return namespace.RegValue(catalogSession{d.s}, c.t, c.v.OID())
@@ -548,11 +547,53 @@ func namesObject(t pgtypes.OID) bool {
 	return t == pgtypes.Regclass || t == pgtypes.Regtype || t == pgtypes.Regproc || t == pgtypes.Regprocedure
 }
 
-func (d *deparser) sequence(oid engine.OID) {
-	if d.sequences == nil {
-		d.put(engine.SequenceText(oid))
+// boundRelations writes a constant that names relations with their OIDs, if the text needs that form. It reports
+// whether it has written the constant.
+func (d *deparser) boundRelations(c *constExpr) bool {
+	stores := d.sequences != nil || d.stored
+	isUsers := func(v value) bool {
+		if v.IsNull() {
+			return false
+		}
+		_, ok := d.s.Database().RelationByOID(engine.OID(v.OID()))
+		return ok
+	}
+
+	switch {
+	case c.t == pgtypes.Regclass && (stores || d.markRelations) && isUsers(c.v):
+		d.relation(engine.OID(c.v.OID()))
+	case c.t == pgtypes.RegclassArray && stores && d.view == nil && slices.ContainsFunc(c.v.Array().Elems, isUsers):
+		d.relationArray(c.v.Array().Dims, c.v.Array().Elems)
+	default:
+		return false
+	}
+
+	return true
+}
+
+func (d *deparser) relation(oid engine.OID) {
+	if _, ok := d.s.Database().SequenceByOID(oid); !ok || d.sequences == nil {
+		d.put(engine.RelationText(oid))
 		return
 	}
 	*d.sequences = append(*d.sequences, oid)
 	d.put(sequenceMark)
+}
+
+// relationArray writes the elements of a regclass array as ARRAY[…], so that each is a constant of its own.
+func (d *deparser) relationArray(dims []pgtypes.Dim, elems []value) {
+	if len(dims) == 0 {
+		d.constant(&constExpr{info: typed(pgtypes.Regclass, 0), v: elems[0]}, true)
+		return
+	}
+
+	d.unknown = d.unknown || dims[0].Lower != 1
+	separator := "ARRAY["
+	for part := range slices.Chunk(elems, len(elems)/int(dims[0].Len)) {
+		d.put(separator)
+		d.relationArray(dims[1:], part)
+		separator = ", "
+	}
+
+	d.put("]")
 }

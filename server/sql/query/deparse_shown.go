@@ -116,7 +116,7 @@ func (w *viewWriter) show(a *analyzer, text string, t *engine.Table) (string, ex
 		}
 	})
 
-	w.markSequences = true
+	w.markRelations = true
 	w.expr(e, false)
 	if w.unknown || w.early {
 		return text, nil

@@ -195,7 +195,7 @@ func rowLevel(rel *heapRelation) *level {
 
 // parseExpression parses an expression that is stored as text in the catalog.
 func parseExpression(s Session, text string) (parser.Expr, error) {
-	x, err := parseTarget(storedSQL(s, text))
+	x, err := parseTarget(nil, storedSQL(s, text))
 	if err == nil && engine.FunctionsIn(text) != nil {
 		bindFunctions(s, x)
 	}
@@ -364,7 +364,7 @@ func (k rowKey) describe(f *frame) string {
 			if text[0] == '(' { // The outer parentheses belong to the index definition.
 				text = text[1 : len(text)-1]
 			}
-			names = append(names, namespace.NameTypes(f.Session, text))
+			names = append(names, namespace.NameObjects(f.Session, text))
 		}
 
 		if v.IsNull() {

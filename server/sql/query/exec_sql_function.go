@@ -23,13 +23,13 @@ type sqlFunction struct {
 }
 
 // sqlFunctions are the bodies analyzed so far. Their names are resolved in pg_catalog, so
-// they depend only on the argument types and on the database's LC_CTYPE.
+// they depend only on the argument types, on the database's LC_CTYPE, and on inStoredCode.
 var sqlFunctions sync.Map // string → *sqlFunction
 
 // sqlBody sets the implementation for a call of a built-in function that is written in SQL.
 func (a *analyzer) sqlBody(c *callExpr) error {
 	inputs := typesOf(c.args)
-	key := fmt.Sprint(c.Fn.OID, c.t, inputs, a.s.Database().UnicodeCase())
+	key := fmt.Sprint(c.Fn.OID, c.t, inputs, a.s.Database().UnicodeCase(), a.inStoredCode())
 	known, ok := sqlFunctions.Load(key)
 	if !ok {
 		fn, err := a.compile(c, inputs)
@@ -56,7 +56,7 @@ func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, err
 		s = catalogSession{s}
 	}
 
-	in := &analyzer{s: s, lax: true, params: &params{types: inputs}, argNames: c.Fn.ArgNames}
+	in := &analyzer{s: s, lax: true, params: &params{types: inputs}, argNames: c.Fn.ArgNames, caller: a}
 	fn := &sqlFunction{}
 	if fn.q, err = in.query(stmt, nil); err != nil {
 		return nil, err

@@ -47,6 +47,8 @@ type regex struct {
 	size    int // Approximate memory in bytes.
 	// ordered is set if searchInOrder selects the match. If firstWins is set too, the match need not be the longest.
 	ordered, firstWins bool
+	// rejection is PostgreSQL's error for a pattern that is valid only in Go's syntax, and otherwise nil.
+	rejection *sqlstate.Error
 }
 
 // instruction is a state of the automaton. With a node, it tests a character or an assertion and continues at next.
@@ -62,6 +64,17 @@ func errTooComplex() error { return invalidRegex("regular expression is too comp
 // compile returns the compiled form of one of PostgreSQL's advanced regular expressions.
 func compile(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
 	pattern, o.unicode = strings.CutPrefix(pattern, unicodePrefix)
+	pattern, stored := strings.CutPrefix(pattern, storedPrefix)
+	re, err := compileAnySyntax(m, pattern, o)
+	if err == nil && re.rejection != nil && !stored {
+		return nil, errGoSyntax(re)
+	}
+
+	return re, err
+}
+
+// compileAnySyntax is like compile, but also accepts Go's syntax.
+func compileAnySyntax(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
 	if len(pattern) > maxPattern {
 		return nil, errTooComplex()
 	}
@@ -101,13 +114,13 @@ func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err err
 
 	re.tree, err = p.parse()
 	if isRejected(err) && !o.expanded {
-		rejection := err
+		re.rejection = sqlstate.From(err)
 		// SUBSTRING … SIMILAR relies on PostgreSQL's rules for groups.
 		re.ordered, re.firstWins, o.goSyntax = !strings.Contains(pattern, beforePart), goLazy.MatchString(pattern), true
 		p = &regexParser{regexOptions: o, m: m, rest: pattern, ordered: re.ordered}
 		re.tree, err = p.parse()
 		if isRejected(err) {
-			err = rejection
+			err = re.rejection
 		}
 	}
 

@@ -7,13 +7,43 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/protocol/sqlstate"
 	"seqd/server/sql/meter"
 )
 
-// Releases up to 0.4.0 passed patterns to package regexp, so stored definitions, dumps and applications can contain its
-// syntax. A pattern that PostgreSQL rejects is therefore parsed again with the option goSyntax, and keeps the meaning
-// that it had in those releases: \b is a word boundary, and package regexp's rules select the match and its groups.
-// Character classes and PostgreSQL's own escapes mean the same in both syntaxes.
+// Stored definitions can contain patterns in the syntax of package regexp, which releases up to 1.1.0 accept. A pattern
+// that PostgreSQL rejects is therefore parsed again with the option goSyntax, and keeps the meaning that it has in those
+// releases: \b is a word boundary, and package regexp's rules select the match and its groups. Character classes and
+// PostgreSQL's own escapes mean the same in both syntaxes. Outside a stored definition, such a pattern is an error.
+
+// storedPrefix begins a pattern that may have Go's syntax. SQL strings cannot contain this byte.
+const storedPrefix = "\xff"
+
+// StoredPattern returns a copy of the arguments of a regular expression function. In the copy, the pattern may have
+// Go's syntax. It must be applied before UnicodePattern.
+func StoredPattern(a []Value) []Value { return withPrefix(storedPrefix, a) }
+
+// RejectGoSyntax returns PostgreSQL's error if a pattern is valid only in Go's syntax. It returns nil for a pattern that
+// is invalid in both.
+func RejectGoSyntax(m *meter.Meter, pattern string) error {
+	defer m.Release(m.Mark())
+
+	switch re, err := compileAnySyntax(m, pattern, regexOptions{}); {
+	case isRejected(err):
+		return nil
+	case err != nil:
+		return err
+	case re.rejection != nil:
+		return errGoSyntax(re)
+	}
+
+	return nil
+}
+
+func errGoSyntax(re *regex) error {
+	return sqlstate.New(re.rejection.Code, re.rejection.Message).
+		WithHint(`The pattern has Go's syntax. Use PostgreSQL's, such as [[:alpha:]] for \p{L}, \Z for \z, and counts up to 255.`)
+}
 
 const (
 	maxGoCount     = 1000    // Largest bound of a quantifier.

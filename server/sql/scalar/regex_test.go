@@ -76,7 +76,7 @@ func TestGoSyntax(t *testing.T) {
 		"[[:^lower:]]", "[[.a]", `\x{e9}`, `\x61`, `\Qa.\E`, `\Qab\E`, "a{1,x"}
 	for pattern, text := range randomRegexes(assertions, groups, atoms) {
 		pattern = `(?P<go>)` + pattern
-		re, err := compile(nil, pattern, regexOptions{})
+		re, err := compileAnySyntax(nil, pattern, regexOptions{})
 		if err != nil {
 			t.Fatalf("%q: %v", pattern, err)
 		}
@@ -141,7 +141,8 @@ var sharedSyntax = regexp.MustCompile(`^([abé.()|*+?^$]|\[ab\]|\{(0,)?2\})*$`)
 
 // checkRegex checks that a pattern is rejected properly, or that its table, its threads and package regexp agree.
 func checkRegex(t *testing.T, pattern, text string) {
-	re, err := compile(nil, pattern, regexOptions{})
+	rest, unicode := strings.CutPrefix(pattern, unicodePrefix)
+	re, err := compileAnySyntax(nil, rest, regexOptions{unicode: unicode})
 	if err != nil {
 		code := sqlstate.CodeOf(err)
 		if code != sqlstate.InvalidRegularExpression && code != sqlstate.FeatureNotSupported {

@@ -47,8 +47,13 @@ const unicodePrefix = "\x00"
 
 // UnicodePattern returns a copy of the arguments of a regular expression function. In the copy, the character
 // classes of the pattern, which is always the second argument, cover all of Unicode.
-func UnicodePattern(a []Value) []Value {
+func UnicodePattern(a []Value) []Value { return withPrefix(unicodePrefix, a) }
+
+// withPrefix returns a copy of a with a prefix before the pattern. It copies only enough of an oversized pattern to keep
+// it oversized.
+func withPrefix(prefix string, a []Value) []Value {
 	a = append([]Value(nil), a...)
-	a[1] = a[1].WithText(unicodePrefix + a[1].Text()[:min(len(a[1].Text()), maxPattern+1)])
+	pattern := a[1].Text()
+	a[1] = a[1].WithText(prefix + pattern[:min(len(pattern), maxPattern+len(storedPrefix)+1)])
 	return a
 }

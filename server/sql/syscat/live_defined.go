@@ -111,10 +111,10 @@ func domainRow(env Env, d *engine.Domain) []value {
 // withNames replaces the OIDs of types and sequences in an expression with their names. pg_type.typdefault needs this,
 // because clients read it as plain text and not through pg_get_expr.
 func withNames(env Env, expression string) string {
-	expression = engine.ShowSequences(expression, func(oid engine.OID) string {
+	expression = engine.ShowRelations(expression, func(oid engine.OID) string {
 		r, ok := env.Database().RelationByOID(oid)
 		if !ok {
-			return engine.SequenceText(oid)
+			return engine.RelationText(oid)
 		}
 
 		in, name := r.Where()
@@ -238,10 +238,6 @@ func definedDependencies(t *engine.Type) []dependency {
 		}
 	}
 
-	for _, seq := range engine.SequencesIn(t.Domain.Default) {
-		list = append(list, dependency{class: typeCatalog, object: t.OID, refClass: classCatalog, ref: seq, kind: 'n'})
-	}
-
 	for _, c := range t.Domain.Checks {
 		list = append(list, dependency{
 			class:    constraintCatalog,
@@ -250,10 +246,10 @@ func definedDependencies(t *engine.Type) []dependency {
 			ref:      t.OID,
 			kind:     'a',
 		})
-		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
+		list = append(list, expressionDependencies(constraintCatalog, c.OID, c.Check)...)
 	}
 
-	return append(list, callDependencies(typeCatalog, t.OID, t.Domain.Default)...)
+	return append(list, expressionDependencies(typeCatalog, t.OID, t.Domain.Default)...)
 }
 
 // typesDepend yields the wanted dependencies of the given enums and domains, and of all extensions.

@@ -90,24 +90,11 @@ func tableDependencies(t *engine.Table) []dependency {
 			on.kind = 'i'
 		}
 
-		list = append(append(list, on), callDependencies(attrdefCatalog, d.OID, d.Pieces...)...)
+		list = append(append(list, on), expressionDependencies(attrdefCatalog, d.OID, d.Text(engine.RelationText))...)
 		for _, n := range t.Columns[i].From {
 			on.refColumn = n
 			on.kind = 'n'
 			list = append(list, on)
-		}
-
-		for i, seq := range d.Sequences {
-			if slices.Contains(d.Sequences[:i], seq) {
-				continue
-			}
-			list = append(list, dependency{
-				class:    attrdefCatalog,
-				object:   d.OID,
-				refClass: classCatalog,
-				ref:      seq,
-				kind:     'n',
-			})
 		}
 	}
 
@@ -126,17 +113,7 @@ func tableDependencies(t *engine.Table) []dependency {
 			}
 		}
 
-		for _, seq := range engine.SequencesIn(c.Check) {
-			list = append(list, dependency{
-				class:    constraintCatalog,
-				object:   c.OID,
-				refClass: classCatalog,
-				ref:      seq,
-				kind:     'n',
-			})
-		}
-
-		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
+		list = append(list, expressionDependencies(constraintCatalog, c.OID, c.Check)...)
 		if c.Kind != engine.ConstraintForeign {
 			continue
 		}
@@ -190,7 +167,7 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 		})
 	}
 
-	return append(list, callDependencies(classCatalog, ix.OID, texts...)...)
+	return append(list, expressionDependencies(classCatalog, ix.OID, texts...)...)
 }
 
 func dependRows(env Env) Rows {
@@ -250,24 +227,31 @@ func dependants(env Env, key value) Rows {
 	addTable := func(t *engine.Table) bool { return add(t) }
 	addIndex := func(i *engine.Index) bool { return add(i) }
 	types := append(found(db.TypeByOID(ref)), collect(db.DomainsNaming(ref))...)
-	if _, ok := db.SchemaByOID(ref); ok {
-		db.RelationsIn(ref, add)
-		types = collect(func(yield func(*engine.Type) bool) { db.TypesIn(ref, yield) })
-	} else if _, ok := db.FunctionByOID(ref); ok {
+	addUsers := func() {
 		types = db.DomainsUsing(ref)
 		for _, t := range db.TablesUsing(ref) {
 			add(t)
 			db.IndexesOf(t.OID, addIndex)
 		}
+	}
+
+	if _, ok := db.SchemaByOID(ref); ok {
+		db.RelationsIn(ref, add)
+		types = collect(func(yield func(*engine.Type) bool) { db.TypesIn(ref, yield) })
+	} else if _, ok := db.FunctionByOID(ref); ok {
+		addUsers()
 	} else if t, ok := db.RelationByOID(typedTable(ref)); ok {
 		add(t)
 	} else if ix, ok := db.IndexByOID(ref); ok {
 		db.Referencing(ix.Table, addTable)
+		db.DefaultUsers(ref, addTable)
+		addUsers()
 	} else if r, ok := db.RelationByOID(ref); ok {
 		add(r) // The defaults and constraints of a table depend on it.
 		db.OwnedSequences(ref, func(s *engine.Sequence) bool { return add(s) })
 		db.IndexesOf(ref, addIndex)
 		db.DefaultUsers(ref, addTable)
+		addUsers()
 		db.Referencing(ref, addTable)
 	}
 

@@ -160,11 +160,15 @@ func procRows(env Env, extension Rows, list []*engine.Function) Rows {
 	return chain(extension, func() Rows { return definedFunctions(env, list) })
 }
 
-// callDependencies returns the dependencies of an object on the functions in its stored expressions.
-func callDependencies(class, object engine.OID, texts ...string) (list []dependency) {
+// expressionDependencies returns the dependencies of an object on the functions and relations in its expressions.
+func expressionDependencies(class, object engine.OID, texts ...string) (list []dependency) {
 	for _, function := range engine.FunctionsIn(texts...) {
 		list = append(list, dependency{class: class, object: object, refClass: procCatalog, ref: function, kind: 'n'})
 	}
+	for _, relation := range engine.RelationsNamed(texts...) {
+		list = append(list, dependency{class: class, object: object, refClass: classCatalog, ref: relation, kind: 'n'})
+	}
+
 	return list
 }
 
@@ -198,7 +202,7 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 			return ""
 		})
 
-		for _, sequence := range engine.SequencesIn(p.Default) {
+		for _, sequence := range engine.RelationsNamed(p.Default) {
 			add(classCatalog, sequence)
 		}
 	}
@@ -273,7 +277,7 @@ func userTriggerDependencies(t *engine.Table) (list []dependency) {
 			})
 		}
 
-		list = append(list, callDependencies(class, x.OID, x.When)...)
+		list = append(list, expressionDependencies(class, x.OID, x.When)...)
 	}
 
 	return list
