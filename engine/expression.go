@@ -8,8 +8,8 @@ import (
 )
 
 // relationByOID matches a reference to a sequence or another relation in the text of a stored expression. Relations are
-// stored by OID, as in nextval('16401'::regclass). This is valid SQL, and it stays correct when the relation is renamed.
-// Column defaults store their sequences separately (see Default).
+// stored by OID, as in nextval('16401'::regclass). This is valid SQL, and it stays correct when the relation is
+// renamed. Column defaults store their sequences separately (see Default).
 var relationByOID = regexp.MustCompile(`'([0-9]+)'::regclass`)
 
 // RelationText returns the literal that refers to a relation in a stored expression.

@@ -32,7 +32,8 @@ func (s *executor) rejectGoPatterns(old, o engine.Object) error {
 
 	for _, pattern := range newTexts(kept, added) {
 		err := scalar.RejectGoSyntax(s.Evaluator().TimeSlice().Meter(), pattern)
-		if code := sqlstate.CodeOf(err); code == sqlstate.InvalidRegularExpression || code == sqlstate.FeatureNotSupported {
+		code := sqlstate.CodeOf(err)
+		if code == sqlstate.InvalidRegularExpression || code == sqlstate.FeatureNotSupported {
 			err = s.UnlessSkipping(sqlstate.From(err).WithDetail("The pattern is \"%s\".", pattern))
 		}
 		if err != nil {

@@ -89,7 +89,7 @@ func TestOtherTextsAreNotGoPatterns(t *testing.T) {
 func TestRaiseRejectsLongText(t *testing.T) {
 	runScript(t, `
 		DO $$BEGIN RAISE '%', repeat('x', 65536); EXCEPTION WHEN raise_exception THEN ASSERT length(sqlerrm) = 65536; END$$ => DO
-		DO $$BEGIN RAISE '%.', repeat('x', 65536); END$$ => 54000
+		DO $$BEGIN RAISE '%.', repeat('x', 65536); EXCEPTION WHEN OTHERS THEN NULL; END$$ => 54000
 		DO $$BEGIN RAISE NOTICE 'a' USING DETAIL = repeat('x', 65537); END$$ => 54000
 		DO $$BEGIN ASSERT false, repeat('x', 65537); END$$ => 54000`)
 }

@@ -1,6 +1,7 @@
 package plpgsql
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -62,7 +63,7 @@ func (b *block) try(f *frame) (flow flow, err error) {
 	}
 
 	i := slices.IndexFunc(b.handlers, func(h handler) bool { return h.catches(failure.Code) })
-	if i < 0 || !catchable {
+	if i < 0 || !catchable || errors.Is(failure, errTextLimit) {
 		f.reported = failure
 		return flowNext, failure
 	}

@@ -148,10 +148,16 @@ func (s *raise) message(f *frame) (string, error) {
 	return message.String(), nil
 }
 
+// errTextLimit is the Cause of errTooLong. No handler can catch it, because the handler would take it for the error
+// that the function has raised, or would undo a block that only sends a notice.
+var errTextLimit = errors.New("text is too long")
+
 // errTooLong returns the error for a text that does not fit in a field of an error or a notice.
 func errTooLong() error {
-	return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "text of RAISE or ASSERT is longer than %d bytes",
+	e := sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "text of RAISE or ASSERT is longer than %d bytes",
 		sqlstate.MaxQuoted).WithHint("Shorten the text, for example with left().")
+	e.Cause = errTextLimit
+	return e
 }
 
 func (s *assert) exec(f *frame) (flow, error) {

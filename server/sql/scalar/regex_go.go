@@ -12,9 +12,9 @@ import (
 )
 
 // Stored definitions can contain patterns in the syntax of package regexp, which releases up to 1.1.0 accept. A pattern
-// that PostgreSQL rejects is therefore parsed again with the option goSyntax, and keeps the meaning that it has in those
-// releases: \b is a word boundary, and package regexp's rules select the match and its groups. Character classes and
-// PostgreSQL's own escapes mean the same in both syntaxes. Outside a stored definition, such a pattern is an error.
+// that PostgreSQL rejects is therefore parsed again with the option goSyntax, and keeps the meaning that it has in
+// those releases: \b is a word boundary, and package regexp's rules select the match and its groups. Character classes
+// and PostgreSQL's own escapes mean the same in both syntaxes. Outside a stored definition, such a pattern is an error.
 
 // storedPrefix begins a pattern that may have Go's syntax. SQL strings cannot contain this byte.
 const storedPrefix = "\xff"
@@ -23,8 +23,8 @@ const storedPrefix = "\xff"
 // Go's syntax. It must be applied before UnicodePattern.
 func StoredPattern(a []Value) []Value { return withPrefix(storedPrefix, a) }
 
-// RejectGoSyntax returns PostgreSQL's error if a pattern is valid only in Go's syntax. It returns nil for a pattern that
-// is invalid in both.
+// RejectGoSyntax returns PostgreSQL's error if a pattern is valid only in Go's syntax. It returns nil for a pattern
+// that is invalid in both.
 func RejectGoSyntax(m *meter.Meter, pattern string) error {
 	defer m.Release(m.Mark())
 

@@ -49,8 +49,8 @@ const unicodePrefix = "\x00"
 // classes of the pattern, which is always the second argument, cover all of Unicode.
 func UnicodePattern(a []Value) []Value { return withPrefix(unicodePrefix, a) }
 
-// withPrefix returns a copy of a with a prefix before the pattern. It copies only enough of an oversized pattern to keep
-// it oversized.
+// withPrefix returns a copy of a with a prefix before the pattern. It copies only enough of an oversized pattern to
+// keep it oversized.
 func withPrefix(prefix string, a []Value) []Value {
 	a = append([]Value(nil), a...)
 	pattern := a[1].Text()
