@@ -4,6 +4,7 @@ import (
 	"seqd/engine"
 	"seqd/server/sql/budget"
 	"seqd/server/sql/meter"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/tuple"
 )
@@ -13,10 +14,35 @@ import (
 
 // decodeValues decodes all columns of a row, including dropped ones.
 func (r *heapRelation) decodeValues(s Session, row engine.Row, into []value) error {
-	if err := tuple.Decode(s, row.Values, r.types, into); err != nil || r.enums == nil {
+	if err := tuple.Decode(s, row.Values, r.types, into); err != nil || (r.enums == nil && r.named == nil) {
 		return err
 	}
+	if err := r.showNames(s, into); err != nil {
+		return err
+	}
+
 	return r.showEnums(s.TimeSlice().Meter(), into)
+}
+
+// showNames gives the values of the reg… types in a row that has just been decoded the names of their objects.
+func (r *heapRelation) showNames(s Session, row []value) error {
+	for _, i := range r.named {
+		typ, values := r.types[i], row[i:i+1]
+		if a := row[i].Array(); a != nil {
+			typ, values = a.Elem, a.Elems
+		}
+
+		for k, v := range values {
+			if err := s.TimeSlice().Meter().Check(meter.Step); err != nil {
+				return err
+			}
+			if !v.IsNull() {
+				values[k] = namespace.RegValue(s, typ, v.OID())
+			}
+		}
+	}
+
+	return nil
 }
 
 // encodeValues encodes all columns of a row. The caller must count the result against the table memory limit.
