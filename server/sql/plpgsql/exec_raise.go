@@ -112,13 +112,17 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 				strings.ToUpper(option.name))
 		}
 
-		values[option.name] = sqlstate.Clip(text)
+		if len(text) > sqlstate.MaxQuoted {
+			return nil, errTooLong()
+		}
+
+		values[option.name] = text
 	}
 
 	return values, nil
 }
 
-// message fills the placeholders of the format. Like every message, the result is truncated at sqlstate.MaxQuoted.
+// message fills the placeholders of the format.
 func (s *raise) message(f *frame) (string, error) {
 	var message strings.Builder
 	message.WriteString(s.format[0])
@@ -131,12 +135,29 @@ func (s *raise) message(f *frame) (string, error) {
 		if isNull {
 			text = "<NULL>"
 		}
-		if message.Len() <= sqlstate.MaxQuoted {
-			message.WriteString(sqlstate.Clip(text) + s.format[i+1])
+		if message.Len()+len(text) > sqlstate.MaxQuoted {
+			return "", errTooLong()
 		}
+		message.WriteString(text + s.format[i+1])
 	}
 
-	return sqlstate.Clip(message.String()), nil
+	if message.Len() > sqlstate.MaxQuoted {
+		return "", errTooLong()
+	}
+
+	return message.String(), nil
+}
+
+// errTextLimit is the Cause of errTooLong. No handler can catch it, because the handler would take it for the error
+// that the function has raised, or would undo a block that only sends a notice.
+var errTextLimit = errors.New("text is too long")
+
+// errTooLong returns the error for a text that does not fit in a field of an error or a notice.
+func errTooLong() error {
+	e := sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "text of RAISE or ASSERT is longer than %d bytes",
+		sqlstate.MaxQuoted).WithHint("Shorten the text, for example with left().")
+	e.Cause = errTextLimit
+	return e
 }
 
 func (s *assert) exec(f *frame) (flow, error) {
@@ -150,6 +171,8 @@ func (s *assert) exec(f *frame) (flow, error) {
 	if s.message != nil {
 		if message, isNull, err := f.evalText(s.message); err != nil {
 			return flowNext, err
+		} else if len(message) > sqlstate.MaxQuoted {
+			return flowNext, errTooLong()
 		} else if !isNull {
 			return flowNext, sqlstate.New(assertFailure, message)
 		}
