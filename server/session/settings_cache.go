@@ -71,6 +71,7 @@ func (s *state) readSettings() {
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
 	skip, _ := s.settings.Get("seqd.skip_unsupported")
 	skipsUnsupported := restoringDump && skip == "on"
+	style.Verbatim = skipsUnsupported
 	old := s.settingsCache
 	sameMode := restoringDump == old.restoringDump && skipsUnsupported == old.skipsUnsupported
 	if literals != old.strings || (old.style != nil && (!sameMode || !sameConstants(style, old.style))) {

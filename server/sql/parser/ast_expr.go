@@ -19,9 +19,10 @@ const (
 
 // Const is a literal. As in PostgreSQL, a minus sign directly before a number becomes part of the literal.
 type Const struct {
-	Kind ConstKind
-	Text string
-	Pos  Pos
+	Kind   ConstKind
+	Stored bool // The literal is part of an expression in the catalog. The parser never sets this.
+	Text   string
+	Pos    Pos
 }
 
 // ParamRef is $n.

@@ -289,7 +289,7 @@ func parseBinary(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Valu
 
 func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	switch typ {
-	case Text, Varchar, BPChar, Unknown, Name, JSON, XML, Cstring, Refcursor, Citext, CitextUnicode:
+	case Text, Varchar, BPChar, Unknown, Name, JSON, Cstring, Refcursor, Citext, CitextUnicode:
 		s, err := validText(m, enc, b)
 		if err != nil {
 			return Null(), err
@@ -315,6 +315,8 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 		return parseInetBinary(typ, b)
 	case macaddr, macaddr8:
 		return parseMacaddrBinary(typ, b)
+	case XML:
+		return parseXMLBinary(m, b)
 	case Hstore:
 		return parseHstoreBinary(m, enc, b)
 	case Void:

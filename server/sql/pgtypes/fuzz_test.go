@@ -15,7 +15,15 @@ func FuzzParseText(f *testing.F) {
 		}
 	}
 
-	f.Add(Money, "0") // An opaque type.
+	for typ, s := range map[OID]string{
+		Money: "($1,000.005)", macaddr: "0800.2b01.0203", macaddr8: "08-00-2b-01-02-03", point: "1.0, 2",
+		lseg: "1,2,3,4", Box: "((1,4),(3,2))", path: "[(1,2),(nan,1e9)]", polygon: "(0,0),(1,1)", line: "(1,2),(3,5)",
+		circle: "((1,2),3)", tsvector: `b:2a,1 'it''s' a\ b`, tsquery: "!(a:*b | c) <2> (d <-> e) & f",
+		jsonpath: `strict $.a[1 to last] ? (@.b like_regex "^x" flag "i" && -@ * (2 + 1) > $v).**{2}.size()`,
+		XML:      `<?xml version="1.1"?><!DOCTYPE a><a b="&#65;"><![CDATA[<]]><?p q?><!-- c --></a>`,
+	} {
+		f.Add(typ, s)
+	}
 
 	f.Fuzz(func(t *testing.T, typ OID, s string) {
 		if len(s) > 500 {
@@ -32,7 +40,8 @@ func FuzzParseText(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%s: %q came out as %q, which is not read: %v", Format(typ), s, text, err)
 		}
-		if back := TextOf(typ, again); back != text {
+		// As in PostgreSQL, each output of xml removes one newline from the beginning.
+		if back := TextOf(typ, again); back != text && typ != XML && ElemOf(typ) != XML {
 			t.Fatalf("%s: %q came out as %q, then as %q", Format(typ), s, text, back)
 		}
 

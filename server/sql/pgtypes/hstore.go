@@ -53,6 +53,15 @@ func newHstore(m *meter.Meter, pairs []hstorePair) Value {
 	return NewText(meter.String(out))
 }
 
+func isHstoreSpace(c byte) bool { return c != '\v' && isSpaceByte(c) }
+
+func skipHstoreSpaces(m *meter.Meter, s string) string {
+	for ; s != "" && isHstoreSpace(s[0]); s = s[1:] {
+		m.Tick(1)
+	}
+	return s
+}
+
 // hstorePairs parses the text format of an hstore.
 func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 	fail := func(rest string) error {
@@ -63,7 +72,7 @@ func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 			rest, len(s)-len(rest))
 	}
 
-	for rest := skipSpaces(m, s); rest != ""; rest = skipSpaces(m, rest) {
+	for rest := skipHstoreSpaces(m, s); rest != ""; rest = skipHstoreSpaces(m, rest) {
 		if rest[0] == '=' {
 			return nil, fail(rest)
 		}
@@ -77,7 +86,7 @@ func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 			return nil, fail(strings.TrimPrefix(rest, "="))
 		}
 
-		rest = skipSpaces(m, rest)
+		rest = skipHstoreSpaces(m, rest)
 		quoted := strings.HasPrefix(rest, `"`)
 		if value, rest, ok = cutHstoreString(m, rest, ','); !ok {
 			return nil, fail("")
@@ -110,9 +119,9 @@ func cutHstoreString(m *meter.Meter, s string, delimiter byte) (text, rest strin
 				return "", "", false
 			}
 		case quoted && c == '"':
-			return meter.String(out), skipSpaces(m, s[i+1:]), true
-		case !quoted && i > 0 && (c == delimiter || strings.IndexByte(spaces, c) >= 0):
-			return meter.String(out), skipSpaces(m, s[i:]), true
+			return meter.String(out), skipHstoreSpaces(m, s[i+1:]), true
+		case !quoted && i > 0 && (c == delimiter || isHstoreSpace(c)):
+			return meter.String(out), skipHstoreSpaces(m, s[i:]), true
 		}
 
 		out = meter.Append(m, out, s[i])

@@ -42,8 +42,6 @@ func NewJSONB(m *meter.Meter, n *jsontree.Node) (Value, error) {
 	return ParseJSONB(m, meter.String(n.AppendCompact(m, nil, false)))
 }
 
-const jsonpath OID = 4072
-
 // parseVersionedBinary parses the binary format of jsonb or jsonpath, which is a version byte followed by the text.
 func parseVersionedBinary(m *meter.Meter, enc *charset.Encoding, typ OID, raw []byte) (Value, error) {
 	if len(raw) == 0 {
@@ -62,7 +60,7 @@ func parseVersionedBinary(m *meter.Meter, enc *charset.Encoding, typ OID, raw []
 		return Null(), err
 	}
 	if typ == jsonpath {
-		return parseOpaque(m, typ, text)
+		return Default.parseOpaque(m, typ, text)
 	}
 
 	return ParseJSONB(m, text)

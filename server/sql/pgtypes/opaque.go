@@ -1,10 +1,9 @@
 package pgtypes
 
 import (
-	"regexp"
+	"errors"
 	"slices"
 	"strings"
-	"sync"
 
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
@@ -12,11 +11,11 @@ import (
 )
 
 // IsOpaque reports whether seqd stores the values of a type as text and cannot compute with them.
-// Different texts can denote the same value, so opaque values must never be compared, sorted or hashed.
+// Input is normalized, but equal values can still have different texts, and stored text can be invalid (see
+// Style.Verbatim). Opaque values must therefore never be compared, sorted or hashed.
 func IsOpaque(typ OID) bool {
 	switch typ {
-	case 600, 601, 602, Box, 604, 628, 718, // point, lseg, path, box, polygon, line, circle
-		3614, 3615, 4072, // tsvector, tsquery, jsonpath
+	case point, lseg, path, Box, polygon, line, circle, tsvector, tsquery, jsonpath,
 		3904, 3906, 3908, 3910, 3912, 3926, // ranges
 		4451, 4532, 4533, 4534, 4535, 4536, // multiranges
 		macaddr, macaddr8, Money, XML, Hstore:
@@ -26,34 +25,71 @@ func IsOpaque(typ OID) bool {
 	return false
 }
 
-// opaqueShapes holds a pattern for each family of opaque types. Every valid value matches its pattern, but some
-// invalid values match too.
-var opaqueShapes = sync.OnceValue(func() map[string]*regexp.Regexp {
-	const number = `[-+]?(\.?\d[\w.+-]*|nan|inf|infinity)`
-	shape := func(pattern string) *regexp.Regexp { return regexp.MustCompile(`(?is)^(` + pattern + `)$`) }
-	return map[string]*regexp.Regexp{
-		"geometry": shape(`[(\[{<\s]*` + number + `([()\[\]{}<>\s,]+` + number + `)+[)\]}>\s,]*`),
-		"macaddr":  shape(`[\da-fx:.+\s-]{11,}`),
-	}
-})
-
-// parseOpaque returns the text unchanged, unless it clearly cannot be a value of the type. Only an hstore is
-// parsed completely and normalized.
-func parseOpaque(m *meter.Meter, typ OID, s string) (Value, error) {
-	if typ == Hstore {
-		return parseHstore(m, s)
-	}
-
-	t, _ := TypeByOID(typ)
-	matches := func(family string) bool {
-		return opaqueShapes()[family].MatchReader(m.Reader(trimSpaces(m, s), meter.Step))
-	}
+// parseOpaque returns the text that PostgreSQL would output for a value of an opaque type other than a range. It fails
+// with PostgreSQL's error, or with ErrUnsupportedInput if it cannot tell what PostgreSQL would do.
+func (st *Style) parseOpaque(m *meter.Meter, typ OID, s string) (v Value, err error) {
 	switch {
-	case t.Category == 'G' && !matches("geometry"), strings.HasPrefix(t.Name, "macaddr") && !matches("macaddr"):
-		return Null(), invalidSyntax(t.Name, s)
+	case typ == Hstore:
+		return parseHstore(m, s)
+	case st.Verbatim:
+	case typ == XML:
+		err = CheckXML(m, s)
+	case typ == tsvector:
+		s, err = normalizeTSVector(m, s)
+	case isGeometric(typ):
+		s, err = formatGeometry(m, Default, typ, s)
+	case len(s) > meter.MaxUnmetered:
+		err = meter.TooLong("input for type "+Format(typ), len(s))
+	case typ == tsquery:
+		s, err = normalizeTSQuery(m, s)
+	case typ == jsonpath:
+		s, err = normalizeJSONPath(m, s)
+	case typ == Money:
+		s, err = normalizeMoney(s)
+	default:
+		s, err = normalizeMacaddr(typ, s)
+	}
+
+	if err != nil {
+		return Null(), err
 	}
 
 	return NewText(s), nil
+}
+
+// maxNesting is the deepest nesting in a tsquery, a jsonpath or an xml value that seqd accepts.
+const maxNesting = 256
+
+// ErrUnsupportedInput is the cause of the error for a text that may be a valid value of an opaque type.
+var ErrUnsupportedInput = errors.New("unsupported input")
+
+func unsupportedInput(typ OID, s, hint string) error {
+	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `invalid or unsupported input for type %s: "%s"`,
+		Format(typ), meter.Excerpt(s)).WithHint("%s", hint)
+	err.Cause = ErrUnsupportedInput
+	return err
+}
+
+// IsRejectedInput reports whether an error of ParseText is about the text, and not about a cancellation or a lack of
+// memory.
+func IsRejectedInput(err error) bool {
+	if err == nil {
+		return false
+	}
+
+	code := sqlstate.CodeOf(err)
+	return strings.HasPrefix(string(code), "22") || code == sqlstate.SyntaxError ||
+		code == sqlstate.ProgramLimitExceeded || code == sqlstate.FeatureNotSupported
+}
+
+// ordered returns those of the flags that occur in written, once each and in the order of flags.
+func ordered(flags, written string) string {
+	return strings.Map(func(flag rune) rune {
+		if strings.ContainsRune(written, flag) {
+			return flag
+		}
+		return -1
+	}, flags)
 }
 
 // OpaqueIn returns typ if it is opaque, or its element type if that is opaque. Otherwise it returns 0.
@@ -83,11 +119,12 @@ func errBinaryFormat(typ OID) error {
 func appendOpaqueBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, s string) ([]byte, error) {
 	switch typ {
 	case XML:
-		return appendEncoded(m, enc, dst, xmlOutput(s))
+		return appendEncoded(m, enc, dst, xmlOutput(s, enc))
 	case Hstore:
 		return appendHstoreBinary(m, enc, dst, s)
 	case macaddr, macaddr8:
-		return appendMacaddrBinary(dst, typ, s)
+		b, err := macaddrBytes(typ, s)
+		return append(dst, b...), err
 	}
 
 	return nil, errBinaryFormat(typ)

@@ -122,15 +122,22 @@ func (t rangeType) compareBounds(side int, a, b bound) int {
 	return cmp.Or(Compare(t.subtype, a.value, b.value), outward*(flag(a.inclusive)-flag(b.inclusive)))
 }
 
-// value sorts canonical ranges, merges those that overlap or are adjacent, and returns the stored form.
+// value sorts canonical ranges, merges those that overlap or are adjacent, and returns the stored form. If
+// bounds are equal, such as 1 and 1.0, it keeps the later one.
 func (t rangeType) value(ranges []bounds) Value {
-	slices.SortStableFunc(ranges, func(a, b bounds) int { return t.compareBounds(lower, a[lower], b[lower]) })
+	slices.SortStableFunc(ranges, func(a, b bounds) int {
+		return cmp.Or(t.compareBounds(lower, a[lower], b[lower]), t.compareBounds(upper, a[upper], b[upper]))
+	})
+
 	var merged []bounds
 	for _, r := range ranges {
 		if len(merged) > 0 {
 			last := &merged[len(merged)-1][upper]
 			if gap := t.gap(*last, r[lower]); gap < 0 || (gap == 0 && (last.inclusive || r[lower].inclusive)) {
-				if t.compareBounds(upper, r[upper], *last) > 0 {
+				if first := &merged[len(merged)-1][lower]; t.compareBounds(lower, r[lower], *first) == 0 {
+					*first = r[lower]
+				}
+				if t.compareBounds(upper, r[upper], *last) >= 0 {
 					*last = r[upper]
 				}
 				continue

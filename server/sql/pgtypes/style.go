@@ -31,6 +31,9 @@ type Style struct {
 	// Now returns the transaction's start time in microseconds since 2000-01-01, for special inputs such as "now"
 	// and "today". If Now is nil, those inputs are not accepted.
 	Now func() int64
+	// Verbatim makes ParseText accept any text for an opaque type other than a range or hstore, and keep it unchanged.
+	// Stored rows and expressions can contain such text, and a dump must be able to restore it.
+	Verbatim bool
 	// Limits provides the Meter for the input and output of large values. If it is nil, there are no limits. The
 	// methods that return no error panic when the Meter ends the statement (see meter.Catch). Every method releases
 	// its memory when it returns, so the caller must account for a result that it keeps.

@@ -120,7 +120,7 @@ func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
 		return t.parseText(st, s)
 	}
 	if IsOpaque(typ) {
-		return parseOpaque(m, typ, s)
+		return st.parseOpaque(m, typ, s)
 	}
 	if IsReg(typ) {
 		return ParseReg(typ, s)
@@ -297,7 +297,7 @@ func parseBool(s string) (Value, error) {
 func parseFloat(s string, bits int, name string) (Value, error) {
 	t := strings.Trim(s, spaces)
 	switch strings.ToLower(t) {
-	case "nan":
+	case "nan", "+nan", "-nan":
 		return NewFloat(math.NaN()), nil
 	case "infinity", "+infinity", "inf", "+inf":
 		return NewFloat(math.Inf(1)), nil
@@ -410,14 +410,6 @@ func skipSpaces(m *meter.Meter, s string) string {
 		m.Tick(1)
 	}
 	return s
-}
-
-// trimSpaces removes leading and trailing white space.
-func trimSpaces(m *meter.Meter, s string) string {
-	for ; s != "" && isSpaceByte(s[len(s)-1]); s = s[:len(s)-1] {
-		m.Tick(1)
-	}
-	return skipSpaces(m, s)
 }
 
 func isHex(c byte) bool {

@@ -27,7 +27,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 		Varbit, TID, Inet, Cidr, Char, PgSnapshot, TxidSnapshot:
 		return append(dst, v.Text()...)
 	case XML:
-		return append(dst, xmlOutput(v.Text())...)
+		return append(dst, xmlOutput(v.Text(), nil)...)
 	case Bool:
 		return append(dst, "ft"[v.num&1])
 	case Float8:
@@ -64,6 +64,9 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	if isDateTimeRange(typ) {
 		return rangeTypeOf(typ).appendInStyle(s, dst, v.Text())
 	}
+	if s.roundsGeometry(typ) {
+		return s.appendRoundedGeometry(dst, typ, v.Text())
+	}
 
 	return append(dst, v.Text()...)
 }
@@ -71,7 +74,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 // TextOf is like AppendText, but returns a string.
 func (s *Style) TextOf(typ OID, v Value) string {
 	if !v.Refers() && v.num == 0 && v.Text() != "" && typ != Bytea && typ != UUID &&
-		typ != XML && !isDateTimeRange(typ) {
+		typ != XML && !isDateTimeRange(typ) && !s.roundsGeometry(typ) {
 		return v.Text()
 	}
 	return meter.String(s.AppendText(nil, typ, v))

@@ -509,6 +509,10 @@ func (d *deparser) constant(c *constExpr, label bool) {
 	text := s.Style().TextOf(c.t, d.valueOf(c))
 	plain := false
 	switch c.t {
+	case pgtypes.XML:
+		if d.view == nil && (d.sequences != nil || d.stored) {
+			text = c.v.Text() // The output can lack the XML declaration, which a cast to text reveals.
+		}
 	case pgtypes.Int4:
 		plain = text[0] != '-'
 	case pgtypes.Numeric:

@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -199,6 +200,14 @@ func parseExpression(s Session, text string) (parser.Expr, error) {
 	if err == nil && engine.FunctionsIn(text) != nil {
 		bindFunctions(s, x)
 	}
+	if err == nil && strings.ContainsAny(text, "'$") {
+		eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
+			if c, ok := x.(*parser.Const); ok {
+				c.Stored = true
+			}
+		})
+	}
+
 	return x, err
 }
 

@@ -1,43 +1,40 @@
 package scalar
 
 import (
-	"strings"
-
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/meter"
 	"seqd/server/sql/pgtypes"
 )
 
 // These casts produce values of opaque types, which are stored as text (see pgtypes.IsOpaque).
 func init() {
-	fromInteger := func(a []Value) (Value, error) { return money(pgtypes.TextOf(pgtypes.Int8, a[0]) + ".00") }
-	addAnySize(map[string]Func{"texttoxml": same})
+	addMetered(map[string]MeteredFunc{
+		"texttoxml": func(m *meter.Meter, a []Value) (Value, error) { return a[0], pgtypes.CheckXML(m, a[0].Text()) },
+	})
 
 	add(map[string]Func{
-		"int4_cash": fromInteger,
-		"int8_cash": fromInteger,
-		"numeric_cash": func(a []Value) (Value, error) {
-			rounded, err := Functions["numeric_round"]([]Value{a[0], pgtypes.NewInt(2)})
-			if err != nil {
-				return Value{}, err
-			}
-			return money(pgtypes.TextOf(pgtypes.Numeric, rounded))
-		},
+		"int4_cash":    moneyFrom(pgtypes.Int4),
+		"int8_cash":    moneyFrom(pgtypes.Int8),
+		"numeric_cash": moneyFrom(pgtypes.Numeric),
 	})
 }
 
-// money formats a number that has two decimal places as PostgreSQL formats money in the C locale.
-func money(number string) (Value, error) {
-	if _, err := pgtypes.ParseText(pgtypes.Int8, strings.Replace(number, ".", "", 1)); err != nil {
-		return Value{}, outOfRange("bigint")
-	}
+// moneyFrom returns the cast from a numeric type to money.
+func moneyFrom(typ pgtypes.OID) Func {
+	return func(a []Value) (Value, error) {
+		number := pgtypes.TextOf(typ, a[0])
+		switch number {
+		case "NaN":
+			return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "cannot convert NaN to bigint")
+		case "Infinity", "-Infinity":
+			return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "cannot convert infinity to bigint")
+		}
 
-	digits, negative := strings.CutPrefix(number, "-")
-	for i := len(digits) - len("000.00"); i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
+		v, err := pgtypes.ParseText(pgtypes.Money, number)
+		if err != nil {
+			return Value{}, outOfRange("bigint")
+		}
 
-	if negative {
-		return text("-$" + digits)
+		return v, nil
 	}
-
-	return text("$" + digits)
 }
