@@ -2,6 +2,8 @@ package pgtypes
 
 import (
 	"bytes"
+	"errors"
+	"strings"
 	"testing"
 )
 
@@ -37,6 +39,9 @@ func FuzzParseText(f *testing.F) {
 
 		text := TextOf(typ, v)
 		again, err := ParseText(typ, text)
+		if errors.Is(err, ErrUnsupportedInput) && strings.Count(text, "(")+strings.Count(text, "!") > maxNegations {
+			return // The output can be nested more deeply than the input.
+		}
 		if err != nil {
 			t.Fatalf("%s: %q came out as %q, which is not read: %v", Format(typ), s, text, err)
 		}

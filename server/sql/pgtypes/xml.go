@@ -112,8 +112,8 @@ func (r meteredReader) Read(p []byte) (int, error) {
 func CheckXML(m *meter.Meter, s string) error {
 	invalid := sqlstate.New("2200N", "invalid XML content")
 	unsupported := func() error {
-		return unsupportedInput(XML, s, "Check that the value is well formed. seqd supports neither definitions "+
-			"in a DOCTYPE, nor unusual names, nor very large or deeply nested values. Store those as text.")
+		return unsupportedInput(XML, s,
+			"Check that the value is well formed. Use the type text for values with definitions in a DOCTYPE, unusual names, very long parts or deep nesting.")
 	}
 
 	h, content := cutXMLDeclaration(s)
