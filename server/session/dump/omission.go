@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"errors"
 	"hash/crc32"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/ddl"
 	"seqd/server/sql/dumprules"
+	"seqd/server/sql/pgtypes"
 )
 
 // omissions holds a warning for each kind of object that a restore can skip.
@@ -73,14 +75,14 @@ func (r *Restore) maySkip(err error) bool {
 	return false
 }
 
-// Explain is called with each error for the client. It adds a hint if seqd.skip_unsupported would have suppressed it.
+// Explain is called with each error in dump mode. It adds a hint if seqd.skip_unsupported would have avoided it.
 func (st *State) Explain(e *sqlstate.Error) *sqlstate.Error {
 	refused := st.refused
 	st.refused = ""
-	if refused == "" || e.Message != refused {
-		return e
+	if (refused != "" && e.Message == refused) || errors.Is(e, pgtypes.ErrOpaqueInput) {
+		return dumprules.WithSkipHint(e)
 	}
-	return dumprules.WithSkipHint(e)
+	return e
 }
 
 // maxWarnings limits the distinct warnings about omissions. After that, only the first of each kind is sent.

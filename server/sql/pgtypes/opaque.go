@@ -2,6 +2,7 @@ package pgtypes
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -50,6 +51,11 @@ func (st *Style) parseOpaque(m *meter.Meter, typ OID, s string) (v Value, err er
 		s, err = normalizeMacaddr(typ, s)
 	}
 
+	if IsRejectedInput(err) && !errors.Is(err, ErrOpaqueInput) {
+		rejected := *sqlstate.From(err)
+		rejected.Cause = ErrOpaqueInput
+		err = &rejected
+	}
 	if err != nil {
 		return Null(), err
 	}
@@ -57,11 +63,14 @@ func (st *Style) parseOpaque(m *meter.Meter, typ OID, s string) (v Value, err er
 	return NewText(s), nil
 }
 
+// ErrOpaqueInput is the cause of the error for a text that only Style.Verbatim accepts.
+var ErrOpaqueInput = errors.New("rejected input")
+
 // maxNesting is the deepest nesting in a tsquery, a jsonpath or an xml value that seqd accepts.
 const maxNesting = 256
 
 // ErrUnsupportedInput is the cause of the error for a text that may be a valid value of an opaque type.
-var ErrUnsupportedInput = errors.New("unsupported input")
+var ErrUnsupportedInput = fmt.Errorf("unsupported: %w", ErrOpaqueInput)
 
 func unsupportedInput(typ OID, s, hint string) error {
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `invalid or unsupported input for type %s: "%s"`,
