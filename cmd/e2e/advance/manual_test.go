@@ -61,7 +61,7 @@ func (c *company) localize(text string) string {
 
 var (
 	transcript = regexp.MustCompile("(?s)```\n *\\$ ([^\n]*)\n(.*?)```")
-	varying    = regexp.MustCompile(`(?m)^warning: .* superuser.*\n|was \d+|\d{7,}|^ +`)
+	varying    = regexp.MustCompile(`(?m)was \d+|\d{7,}|^ +`)
 	spaces     = regexp.MustCompile(` +`)
 )
 

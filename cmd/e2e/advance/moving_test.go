@@ -39,7 +39,7 @@ INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
 
 	for _, step := range []string{"3. Preview the move", "4. Stop the applications, and advance"} {
 		shown := transcript.FindStringSubmatch(manual.Section(t, page, step))
-		out := c.run(c.localize(shown[1]) + " 2>progress | grep -v superuser")
+		out := c.run(c.localize(shown[1]) + " 2>progress")
 		must.OK(t, manual.CheckOutput(shown[1], shown[2], out))
 	}
 

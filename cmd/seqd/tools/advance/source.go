@@ -46,7 +46,7 @@ func (r *run) source(ctx context.Context, name string) (*pgclient.Conn, error) {
 	return s.conn, nil
 }
 
-// connect connects to a source, and warns if it is risky to read from it. A standby only delays the alarm of a check.
+// connect connects to a source, and checks that it is safe to read from it. A standby only delays the alarm of a check.
 func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 	connect := pgclient.ConnectPrimary
 	if r.Check {
@@ -63,15 +63,17 @@ func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 		return err
 	}
 
-	var superuser, standby bool
-	err = s.conn.QueryRow(ctx, "SELECT "+pgclient.IsSuperuserSQL()+", pg_is_in_recovery()").Scan(&superuser, &standby)
+	err = s.conn.MayRunWritten(ctx)
+	if _, refused := errors.AsType[*pgclient.UserCodeError](err); refused {
+		return fmt.Errorf("%w, if you pass it to seqd doctor", err) // This command lacks --print-grants.
+	}
 	if err != nil {
 		return err
 	}
 
-	if superuser {
-		r.report.warn("database %s is read as a superuser, and a query can run the code of a table's owner. "+
-			"Connect as a role that has only pg_read_all_data", pgsql.Printable(name))
+	var standby bool
+	if err := s.conn.QueryRow(ctx, "SELECT pg_is_in_recovery()").Scan(&standby); err != nil {
+		return err
 	}
 
 	if standby && !r.Check {

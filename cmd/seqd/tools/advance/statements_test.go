@@ -123,7 +123,7 @@ func TestSafeRestoreNeedsOneStatement(t *testing.T) {
 	if n := l.paste(report, 200000); n != 1 {
 		t.Errorf("there are %d statements", n)
 	}
-	if last := l.wantEnd(entries); len(last.Warnings) > 1 { // The first is about the superuser.
+	if last := l.wantEnd(entries); len(last.Warnings) > 0 {
 		t.Errorf("the last run warns: %q", last.Warnings)
 	}
 

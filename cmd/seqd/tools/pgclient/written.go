@@ -12,11 +12,51 @@ import (
 
 // This file runs SQL that the user of a command has written; see pgsql.Written. Such SQL means what it would mean in
 // psql, so it gets the role's own search_path and has no time limit. The guard for superusers cannot know which code
-// it runs, so callers warn a superuser instead.
+// it runs, so call MayRunWritten first, which examines the whole database.
 
 // beginWritten starts the transaction of a written query.
 const beginWritten = `BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY;
 SET LOCAL row_security = off; SET LOCAL jit = off; SET LOCAL lock_timeout = '1min'; SET LOCAL statement_timeout = 0`
+
+// reachableSQL lists the relations that a query can name, and the functions and operators of less privileged roles that
+// it can call. Its text has the syntax that the function references reads.
+var reachableSQL = pgsql.Format(`SELECT
+  ARRAY(SELECT oid FROM pg_class WHERE oid >= %d AND relkind IN ('r', 'p', 'v', 'm', 'f') AND relpersistence <> 't' ORDER BY oid),
+  array_to_string(ARRAY(
+    SELECT ':proc ' || p.oid FROM pg_proc p WHERE p.oid >= %[1]d AND NOT %[2]s AND prokind <> 'p'
+      AND prorettype NOT IN ('trigger'::regtype, 'event_trigger'::regtype)
+    UNION ALL SELECT ':opno ' || o.oid FROM pg_operator o WHERE o.oid >= %[1]d AND NOT %[3]s), ' ')`,
+	firstUserOID, isPrivileged("proowner"), isPrivileged("oprowner"))
+
+// MayRunWritten returns a *UserCodeError if the role is a superuser, and any query in the database could run the code
+// of a less privileged role. It takes no locks, so it misses code that is added later.
+func (c *Conn) MayRunWritten(ctx context.Context) error {
+	if super, err := c.isSuperuser(ctx, c); err != nil || !super {
+		return err
+	}
+
+	var tables []uint32
+	var text string
+	if err := c.QueryRow(ctx, reachableSQL).Scan(&tables, &text); err != nil {
+		return err
+	}
+
+	callable := references(text)
+	g, err := readGraph(ctx, c, callable)
+	if err != nil {
+		return err
+	}
+
+	culprit := g.culprit(callable)
+	if culprit == "" {
+		culprit, err = userCode(ctx, c, readAlone, tables)
+	}
+	if culprit != "" {
+		return &UserCodeError{"run your queries", culprit}
+	}
+
+	return err
+}
 
 // Column describes a column of a query's result.
 type Column struct {
