@@ -229,20 +229,24 @@ func TestAdvanceRejects(t *testing.T) {
 func TestAdvanceWarns(t *testing.T) {
 	t.Parallel()
 
-	for name, c := range map[string]struct{ seqd, rows, warning, remedy string }{
+	for name, c := range map[string]struct {
+		seqd, rows, warning, remedy string
+		exit                        int
+	}{
 		"passed gap": {"INSERT INTO sequence_requests VALUES ('s', 'x', 'p', 1), ('s', 'x', 'q', 3)",
 			"(1, 'x', 'p'), (NULL, 'x', 'w'), (3, 'x', 'q')",
-			"no document has the number 2", "INSERT INTO sequence_requests VALUES ('s', 'x', 'w', 2)"},
+			"no document has the number 2", "INSERT INTO sequence_requests VALUES ('s', 'x', 'w', 2)", 1},
 		"archived": {"", "(NULL, 'x', 'w'), (2, 'x', 'q')", "insert it with the number 1",
-			"DELETE FROM sequence_keys; COMMIT; INSERT INTO sequence_keys VALUES ('s', 'x', 1)"},
+			"DELETE FROM sequence_keys; COMMIT; INSERT INTO sequence_keys VALUES ('s', 'x', 1)", 1},
 		"no rows": {"INSERT INTO sequence_keys VALUES ('s', 'x', 3)", "",
-			"the queries return no numbers", "DELETE FROM sequence_keys"},
+			"the queries return no numbers", "DELETE FROM sequence_keys", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ids := tooltest.InSeqd(t, gapless+c.seqd)
 			file := advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), gaplessEntry)
-			tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"), "warning: s: ", c.warning)
+			out := tooltest.Seqd(t, c.exit, "advance", file, "--gaps", "fill")
+			tooltest.WantLine(t, out, "warning: s: ", c.warning)
 			ids.Exec(c.remedy)
 			if out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"); strings.Contains(out, "warning: s: ") {
 				t.Errorf("the warning remains:\n%s", out)

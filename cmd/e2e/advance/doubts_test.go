@@ -26,6 +26,8 @@ type situation struct {
 	remedy  func(*trial) // does what the warning says
 	call    string       // nextval('s') by default
 	want    int64        // its result without a margin, once the queries have shown all IDs
+
+	partOfMove bool // whether docs/moving.md expects the warning
 }
 
 // trial is one use of a situation.
@@ -123,7 +125,12 @@ func (s situation) check(t *testing.T) {
 
 	t.Run("move", func(t *testing.T) { // A doubt never stops a sequence that is serving.
 		x := s.start(t, false)
-		tooltest.WantLine(t, x.advance(0, "--gaps", "fill"), "warning: ", s.warning)
+		exit := 1
+		if s.partOfMove {
+			exit = 0
+		}
+
+		tooltest.WantLine(t, x.advance(exit, "--gaps", "fill"), "warning: ", s.warning)
 		x.ids.Exec("SELECT " + call)
 	})
 }
@@ -208,7 +215,7 @@ func TestDoubts(t *testing.T) {
 			remedy: func(x *trial) { x.writer.Exec("COMMIT") },
 		},
 		"old sequence in use": {
-			shop: queue, warning: "ALTER TABLE public.t ALTER id DROP DEFAULT;", want: 501,
+			shop: queue, warning: "ALTER TABLE public.t ALTER id DROP DEFAULT;", want: 501, partOfMove: true,
 			remedy: func(x *trial) { x.eu.Exec(suggestedAlter.FindString(x.out)) },
 		},
 		"old sequence not passed": {

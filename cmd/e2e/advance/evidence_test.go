@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,6 +100,12 @@ func TestEvidence(t *testing.T) {
 	keys := entryIn("counters", "SELECT k, id FROM t")
 	documents := entryIn("gapless", "SELECT k, id::text, id FROM t")
 
+	// In these cases, the warning says that IDs may repeat.
+	doubts := []string{
+		"beyond the range", "after a stray", "shuffled within", "bare limit", "keys, excluded", "no keys left",
+		"two series", "other partition", "no key matches", "retain, no keys",
+	}
+
 	for name, c := range map[string]struct {
 		seqd, shop, entry, warning, call string
 		want                             int64
@@ -191,7 +198,12 @@ func TestEvidence(t *testing.T) {
 			shop := tooltest.InPostgres(t, c.shop)
 			file := advanceFile(ids, shop, shop, c.entry)
 
-			out := tooltest.Seqd(t, 0, "advance", file)
+			exit := 0
+			if slices.Contains(doubts, name) {
+				exit = 1
+			}
+
+			out := tooltest.Seqd(t, exit, "advance", file)
 			wantWarning(t, out, c.warning)
 			if got := ids.Number("SELECT " + c.call); got != c.want {
 				t.Errorf("%s = %d, want %d, after:\n%s", c.call, got, c.want, out)
@@ -208,6 +220,33 @@ func TestEvidence(t *testing.T) {
 }
 
 var suggestedAlter = regexp.MustCompile(`ALTER (TABLE|SEQUENCE) .*;`)
+
+// A doubt about a sequence that is serving fails a run, but neither a dry run nor a check, and suspends nothing.
+func TestDoubtWhileServing(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, namesake+"INSERT INTO acme.t VALUES (800)")
+	ids := tooltest.InSeqd(t, "CREATE SEQUENCE s")
+	file := advanceFile(ids, shop, shop, entryIn("none", "SELECT id FROM t"))
+
+	const conclusion = "their IDs may repeat: s."
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--dry-run"), "Nothing was changed", conclusion)
+	for _, flags := range [][]string{nil, {"--resume"}} {
+		out := tooltest.Seqd(t, 1, append([]string{"advance", file}, flags...)...)
+		tooltest.WantLine(t, out, conclusion)
+		if strings.Contains(out, "past all stored IDs") {
+			t.Errorf("the run claims success:\n%s", out)
+		}
+	}
+
+	tooltest.WantLine(t, tooltest.Seqd(t, 1, "advance", file, "--json"), `"in_doubt": true`)
+	tooltest.Seqd(t, 0, "advance", file, "--check")
+	ids.WantNext(map[string]int64{"s": 4})
+
+	replaceInFile(t, file, "FROM t", "FROM t UNION ALL SELECT id FROM acme.t")
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file), "seqd is past all stored IDs.")
+	ids.WantNext(map[string]int64{"s": 801})
+}
 
 // A check never changes seqd, so it can only warn about an old sequence that a move has not passed.
 func TestCheckWarnsAboutTheOldSequence(t *testing.T) {

@@ -69,7 +69,7 @@ func TestRivals(t *testing.T) {
 			if c.isRival {
 				tooltest.WantLine(t, tooltest.Seqd(t, 2, append(args, "--dry-run")...), "error: s: ", `"gone"`)
 				statement := suggestedDelete.FindString(tooltest.Seqd(t, 2, args...))
-				if !strings.HasSuffix(statement, ", 'gone'));") || strings.Contains(statement, "), (") {
+				if !strings.Contains(statement, ", 'gone', ") || strings.Contains(statement, "), (") {
 					t.Fatalf("the remedy is %q", statement)
 				}
 				ids.Exec(statement)
@@ -79,5 +79,27 @@ func TestRivals(t *testing.T) {
 				wantWarning(t, out, "")
 			}
 		})
+	}
+}
+
+// A second run of the suggested DELETE must keep the number that the document has received since.
+func TestSuggestedDeleteIsRepeatable(t *testing.T) {
+	t.Parallel()
+
+	for increment, sign := range map[string]string{"1": "", "-1": "-"} {
+		ids := tooltest.InSeqd(t, gapless+"ALTER SEQUENCE s MINVALUE -9 START "+sign+"1 RESTART INCREMENT "+increment)
+		ids.Exec("SELECT nextval('s', 'x', 'w')")
+		shop := tableWith(t, "("+sign+"1, 'x', 'p'), (NULL, 'x', 'w')")
+		file := advanceFile(ids, shop, shop, entryIn("gapless", "SELECT k, r, id FROM t"))
+
+		statement := suggestedDelete.FindString(tooltest.Seqd(t, 2, "advance", file))
+		ids.Exec(statement)
+		tooltest.Seqd(t, 0, "advance", file)
+
+		assigned := ids.Number("SELECT nextval('s', 'x', 'w')")
+		ids.Exec(statement)
+		if again := ids.Number("SELECT nextval('s', 'x', 'w')"); again != assigned {
+			t.Errorf("the document has received %d, and then %d", assigned, again)
+		}
 	}
 }

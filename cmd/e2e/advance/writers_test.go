@@ -300,7 +300,7 @@ AS $$ SELECT * FROM dblink('%s', 'TABLE t') t (id bigint, k text, r text) $$`, r
 	})
 
 	const warning = "seems to read another database"
-	out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
+	out := tooltest.Seqd(t, 1, "advance", file, "--gaps", "fill")
 	tooltest.WantLine(t, out, "warning: foreign_table: ", warning)
 	tooltest.WantLine(t, out, "warning: with_dblink: ", warning)
 	if strings.Count(out, warning) != 2 {
@@ -325,7 +325,7 @@ CREATE FUNCTION f() RETURNS SETOF m LANGUAGE plpgsql AS 'BEGIN RETURN QUERY TABL
 	})
 
 	const warning = "a materialized view, which may lack"
-	out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
+	out := tooltest.Seqd(t, 1, "advance", file, "--gaps", "fill")
 	tooltest.WantLine(t, out, "warning: direct: ", warning)
 	tooltest.WantLine(t, out, "warning: hidden: ", warning)
 	if strings.Count(out, warning) != 2 || strings.Contains(out, "another database") {

@@ -226,7 +226,10 @@ func (o *office) followRunbook() sqltest.Rows {
 		o.giveAway(here.Replace(code[1]), here.Replace(code[2]))
 	}
 
-	o.run(assign)
+	if out := o.run(assign + " || echo status $?"); strings.Contains(out, "status ") { // Step 5 handles such a gap.
+		tooltest.WantLine(o.t, out, "status 1")
+		tooltest.WantLine(o.t, out, "warning: invoices: no document has")
+	}
 	o.expect("retry", 0, "")
 	return o.shop.Rows(listGaps)
 }

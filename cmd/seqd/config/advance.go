@@ -30,7 +30,7 @@ type Advance struct {
 func (*Advance) Help() string {
 	return `The file names seqd, the PostgreSQL databases that store IDs, and queries for each sequence. Start with --draft, and see docs/moving.md or docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
 
-It exits with status 0 on success, 1 if --check finds seqd behind or if a sequence cannot be resumed yet, and 2 if it could not finish.`
+It exits with status 0 on success, 1 if --check finds seqd behind, if IDs may repeat or if a sequence cannot be resumed yet, and 2 if it could not finish.`
 }
 
 // ResumeCommand returns the command line that repeats a run with --resume. It returns "" if the file is a stream, which

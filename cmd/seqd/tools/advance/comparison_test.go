@@ -264,7 +264,7 @@ func TestContradictedRequestsAreListedTogether(t *testing.T) {
 		}
 	}
 
-	const want = "DELETE FROM t WHERE sequence = s AND (key, request) IN (VALUES ('k', 'x'), ('k', 'y''s'));"
+	const want = "DELETE FROM t WHERE sequence = s AND (key, request, value) IN (VALUES ('k', 'x', 2), ('k', 'y''s', 3));"
 	if err := c.contradictions.err("t", "s"); err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Fatalf("got %v", err)
 	}

@@ -13,21 +13,22 @@ import (
 // rejected.
 type contradictions struct {
 	first    error
-	requests []pgsql.Text // The key and the ID of up to maxContradictions requests, as rows.
+	requests []pgsql.Text // The key, the ID and the number of up to maxContradictions requests, as rows.
 	freed    []string     // The numbers that the deletion of those requests frees.
 }
 
 // maxContradictions limits the length of the statement that deletes them.
 const maxContradictions = 1000
 
-// contradict lets the comparison continue, so that one statement can delete all such requests.
-func (c *comparison) contradict(key, request, format string, args ...any) {
+// contradict lets the comparison continue, so that one statement can delete all such requests. That statement matches
+// their numbers too, so that a second run of it cannot delete a document's next assignment.
+func (c *comparison) contradict(key, request string, number int64, format string, args ...any) {
 	x := &c.contradictions
 	if x.first == nil {
 		x.first = fmt.Errorf("key %s: %s", quoteKey(key), fmt.Sprintf(format, args...))
 	}
 
-	row := pgsql.Format("(%s, %s)", pgsql.Literal(key), pgsql.Literal(request))
+	row := pgsql.Format("(%s, %s, %d)", pgsql.Literal(key), pgsql.Literal(request), number)
 	if len(x.requests) < maxContradictions && !slices.Contains(x.requests, row) {
 		x.requests = append(x.requests, row)
 	}
@@ -38,7 +39,7 @@ func (c *comparison) contradict(key, request, format string, args ...any) {
 func (c *comparison) contradictByNumber(r record, allocated int64) {
 	x := &c.contradictions
 	listed := len(x.requests)
-	c.contradict(r.Key, r.Request, "document %s has the number %d, but seqd gave it %d",
+	c.contradict(r.Key, r.Request, allocated, "document %s has the number %d, but seqd gave it %d",
 		quoteKey(r.Request), r.Number, allocated)
 
 	if len(x.requests) > listed {
@@ -48,7 +49,7 @@ func (c *comparison) contradictByNumber(r record, allocated int64) {
 
 // contradictByRival records that seqd has given the number of a document to another request.
 func (c *comparison) contradictByRival(r record, rival string) {
-	c.contradict(r.Key, rival,
+	c.contradict(r.Key, rival, r.Number,
 		"document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, that is the cause",
 		quoteKey(r.Request), r.Number, quoteKey(rival))
 }
@@ -67,7 +68,7 @@ func (x *contradictions) err(table, sequence pgsql.Text) error {
 
 	return refuse("%v. Before you delete anything, check that the queries return each request ID exactly as the application passes it. %s"+
 		"If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
-		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);",
+		"DELETE FROM %s WHERE sequence = %s AND (key, request, value) IN (VALUES %s);",
 		x.first, gaps, table, sequence, pgsql.Join(x.requests, ", "))
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // A doubt is a warning that IDs may repeat. It keeps a suspended sequence suspended. Counters in rows have no
-// suspension, so a doubt about them keeps the hold. In any other case a doubt is only a warning, because seqd never
-// stops a sequence that is serving.
+// suspension, so a doubt about them keeps the hold. seqd never stops a sequence that is serving, so a doubt about one
+// only changes the run's conclusion and exit status.
 //
 // Invariant: a run's own changes are no evidence. They can hide the cause of a doubt from the next run, and would
 // satisfy seqd.resume. Before a run changes anything that is suspended, it therefore stores notes about it in seqd,
@@ -141,7 +141,16 @@ func (e *evidence) doubt(format string, args ...any) {
 
 // markDoubted records a doubt about a job that has been validated. The caller reports its cause.
 func (r *run) markDoubted(result *Result) {
-	result.ledger.doubted = result.ledger.blocked && !r.Check
+	switch {
+	case r.Check:
+		// A check reports only whether seqd is behind.
+	case result.ledger.blocked:
+		result.ledger.doubted = true
+	case r.onHold:
+		// The sequence was resumed during this hold, which is how the operator accepts a doubt.
+	default:
+		result.servesInDoubt = true
+	}
 }
 
 // isDoubted reports whether a doubt keeps the job's sequence suspended, or the hold from ending.

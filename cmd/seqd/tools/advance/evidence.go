@@ -18,8 +18,8 @@ import (
 
 // The queries show only the IDs that are committed, in the rows that remain, in the tables that the file lists. This is
 // what PostgreSQL and seqd can show about other IDs, and what a run does about it. It fails only where it would
-// otherwise return a duplicate, or take a step that may cause one. During a suspension, each of these warnings
-// is a doubt (see doubts.go).
+// otherwise return a duplicate, or take a step that may cause one. Most of these warnings are doubts
+// (see doubts.go).
 //
 //	A column has or had a sequence.                        Continue after it.    generators.go
 //	Inserts still use that sequence.                       Warn.                 generators.go

@@ -230,8 +230,14 @@ func (e *evidence) excludesIDs(ctx context.Context, p sequence.Params, reached s
 	return id != nil
 }
 
-// warnIfInUse warns about the generators that an INSERT without an ID still calls.
+// warnIfInUse warns about the generators that an INSERT without an ID still calls. That is a doubt only during a
+// suspension, because a move to seqd must keep them until a run has succeeded.
 func (e *evidence) warnIfInUse(all []*generator) {
+	warn := e.warn
+	if e.result.ledger.blocked {
+		warn = e.doubt
+	}
+
 	for _, g := range all {
 		c := g.Filled
 		if c == nil || g.interleaved || g.Sequence.Note != nil {
@@ -250,7 +256,7 @@ func (e *evidence) warnIfInUse(all []*generator) {
 			condition = ", and if that table shares this numbering"
 		}
 
-		e.doubt("inserts can still take IDs from %s, and seqd would return them again. Once a run has advanced this entry%s, run there: ALTER TABLE %s ALTER %s %s;",
+		warn("inserts can still take IDs from %s, and seqd would return them again. Once a run has advanced this entry%s, run there: ALTER TABLE %s ALTER %s %s;",
 			g, condition, c.Table.SQL(), pgsql.Identifier(c.Name), action)
 	}
 }

@@ -32,6 +32,7 @@ type Report struct {
 	command        string   // see Options.Command
 	unlistedTables []string // tables that are not in the file, and whose counters an earlier run has doubted
 	unlisted       []string // the elements of Suspended that are not in the file
+	serving        []string // the entries that are serving although their IDs may repeat
 	wouldEndHold   bool     // in a dry run
 	read           bool     // whether the run has read all stored IDs
 	changing       bool     // whether the run has started to change seqd
@@ -68,8 +69,9 @@ type Result struct {
 	databases []string    // the application's databases that its queries read
 	age       age         // for run.doubtIfOutdated
 
-	readNoID  bool // whether the position is only an estimate
-	needsSkip bool // whether it has counters per key, none of which was read
+	servesInDoubt bool // whether there is a doubt, but no suspension or hold for it to keep
+	readNoID      bool // whether the position is only an estimate
+	needsSkip     bool // whether it has counters per key, none of which was read
 
 	passedGaps      passedGaps // for Report.warnAboutAssignments
 	mayHaveAssigned bool       // whether the job has started to load its assignments
@@ -153,9 +155,11 @@ func (r *Report) warnAbout(label, format string, args ...any) {
 	r.warn("%s: %s", label, fmt.Sprintf(format, args...))
 }
 
-// Found reports whether a check has found seqd behind, or a run leaves a sequence suspended or the cluster on hold.
+// Found reports whether a check has found seqd behind, or a run leaves a sequence suspended, the cluster on hold, or an
+// entry serving in doubt. The last does not apply to a dry run, which can precede the steps that remove the cause.
 func (r *Report) Found() bool {
-	return len(r.Suspended) > 0 || r.HoldRemains || (r.check && slices.ContainsFunc(r.Results, (*Result).isBehind))
+	return len(r.Suspended) > 0 || r.HoldRemains || (r.serving != nil && !r.DryRun) ||
+		(r.check && slices.ContainsFunc(r.Results, (*Result).isBehind))
 }
 
 // Complete reports whether the run has done everything that was asked.
@@ -201,7 +205,7 @@ func (r *Report) table() string {
 		}
 		if result.Resumed {
 			status += ", resumed"
-		} else if result.isDoubted() && !result.failed() {
+		} else if (result.isDoubted() || result.servesInDoubt) && !result.failed() {
 			status += ", in doubt"
 		}
 
@@ -260,11 +264,11 @@ func (r *Report) conclusion() string {
 	case !r.Complete():
 		return r.unfinished()
 	case r.HoldRemains:
-		return "The hold continues. " + r.stillSuspended()
+		return "The hold continues. " + r.unresolved()
 	case r.Found() && r.HoldEnded:
-		return "The hold has ended. " + r.stillSuspended()
+		return "The hold has ended. " + r.unresolved()
 	case r.Found():
-		return r.stillSuspended()
+		return r.unresolved()
 	case r.HoldEnded:
 		return "seqd is past all stored IDs. The hold has ended."
 	case !r.check && !r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
@@ -298,8 +302,8 @@ func (r *Report) prediction() string {
 		return "A run would fail."
 	case !r.Complete():
 		return "A run would advance only the entries that have no error, and would resume nothing."
-	case r.Found():
-		return r.stillSuspended()
+	case r.Found() || r.serving != nil:
+		return r.unresolved()
 	case r.wouldEndHold:
 		return "A run would pass all stored IDs, resume the sequences, and end the hold."
 	case r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
@@ -309,8 +313,8 @@ func (r *Report) prediction() string {
 	return "A run would pass all stored IDs."
 }
 
-// stillSuspended says why sequences stay suspended, or the hold continues.
-func (r *Report) stillSuspended() string {
+// unresolved says why sequences stay suspended, or the hold continues, and which entries are serving in doubt.
+func (r *Report) unresolved() string {
 	var labels, sentences []string
 	for _, result := range r.Results {
 		if result.isDoubted() {
@@ -325,6 +329,10 @@ func (r *Report) stillSuspended() string {
 		}
 		sentences = append(sentences, fmt.Sprintf("These entries %s resumed, because their IDs may repeat: %s.",
 			verb, phrase.List(slices.Compact(labels), ", ")))
+	}
+	if r.serving != nil {
+		sentences = append(sentences, "These entries are not suspended, but their IDs may repeat: "+
+			phrase.List(slices.Compact(r.serving), ", ")+". Resolve their warnings before the applications start.")
 	}
 	if r.unlisted != nil {
 		sentences = append(sentences, "These sequences are not in the file, and stay suspended: "+

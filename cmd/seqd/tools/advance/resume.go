@@ -83,7 +83,10 @@ func (r *run) listDoubted() {
 	}
 
 	for _, result := range r.report.Results {
-		result.InDoubt = result.isDoubted()
+		result.InDoubt = result.isDoubted() || result.servesInDoubt
+		if result.servesInDoubt {
+			r.report.serving = append(r.report.serving, result.label)
+		}
 		r.report.HoldRemains = r.report.HoldRemains || result.keepsHold()
 	}
 

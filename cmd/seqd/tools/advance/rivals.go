@@ -127,7 +127,8 @@ JOIN %s ON sequence = %s AND key = k AND value BETWEEN lowest AND highest`,
 
 // addRival records a request that holds an unclaimed number.
 func (c *comparison) addRival(rival record) {
-	c.contradict(rival.Key, rival.Request, "a document has the number %d, but seqd has assigned that number to another request, %s",
+	c.contradict(rival.Key, rival.Request, rival.Number,
+		"a document has the number %d, but seqd has assigned that number to another request, %s",
 		rival.Number, quoteKey(rival.Request))
 
 	isSameNumber := func(r record) bool { return r.Key == rival.Key && r.Number == rival.Number }

@@ -110,8 +110,8 @@ func TestPlaceholdersAcrossKeys(t *testing.T) {
 		"INSERT INTO sequence_requests VALUES ('s', 'a', 'x', 1), ('s', 'b', 'x', 1), ('s', 'c', 'real', 1)")
 
 	const entry = `  s: {keys: gapless, queries-without-key: none, queries: {a: "VALUES ('a', '1', 1), ('b', '1', 1)%s"}}`
-	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ""), "warning: s: seqd has requests", "seqd is past all stored IDs.")
-	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ", ('c', 'real', 1)"), "IN (VALUES ('a', 'x'), ('b', 'x'));")
+	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ""), "warning: s: seqd has requests", "their IDs may repeat: s.")
+	l.run(Options{Gaps: KeepGaps}, fmt.Sprintf(entry, ", ('c', 'real', 1)"), "(VALUES ('a', 'x', 1), ('b', 'x', 1));")
 }
 
 // With --gaps keep, many documents can have the same request ID.

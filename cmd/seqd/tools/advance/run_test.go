@@ -232,13 +232,13 @@ func TestGapIsStoredAmongMany(t *testing.T) {
 // A document that was rolled back leaves a request that no query returns.
 func TestRivalRequestIsFoundBeforeTheLoad(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")
-	l.run(Options{DryRun: true}, documents("s", "VALUES ('a', 1), ('b', 2), ('c', 3)"), "IN (VALUES ('k', 'gone'));")
+	l.run(Options{DryRun: true}, documents("s", "VALUES ('a', 1), ('b', 2), ('c', 3)"), "IN (VALUES ('k', 'gone', 2));")
 }
 
 // The rival is the key's earliest request, so its number looks like one from before a move to seqd.
 func TestRivalAmongHistory(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'gone', 2)")
-	l.run(Options{}, documents("s", "VALUES ('a', 1), ('b', 2)"), "IN (VALUES ('k', 'gone'));")
+	l.run(Options{}, documents("s", "VALUES ('a', 1), ('b', 2)"), "IN (VALUES ('k', 'gone', 2));")
 }
 
 // Each key has lost a request, whose number the other key still has. Neither is a rival.
