@@ -124,7 +124,13 @@ func TestNegativeIDsAfterEarlierStatement(t *testing.T) {
 	r.takeID()
 	r.wantRejected(r.client.TryExec(r.statement))
 
-	r.client.Exec("ALTER SEQUENCE orders AS bigint NO MAXVALUE")
-	r.client.Exec("SELECT seqd.advance('orders', 2147483647)")
+	toBigint := manual.Code(t, negativeIDs.page, negativeIDs.heading)[1]
+	for want := int64(1 << 31); want < 1<<31+2; want++ { // A second run changes nothing.
+		r.client.Exec(toBigint)
+		if got := sqltest.Value[int64](r.client, "SELECT nextval('orders')"); got != want {
+			t.Errorf("the bigint sequence has returned %d, want %d", got, want)
+		}
+	}
+
 	r.wantRejected(r.client.TryExec(r.statement))
 }
