@@ -53,7 +53,7 @@ func TestMarkersKeepTheirStoredForm(t *testing.T) {
 		{written(columnKeptKeys), ClassRelation, -16, "keys=suspended"},
 		{written(columnDoubts), ClassRelation, -17, "no-ids"},
 		{alteredMarker(1), ClassRelation, -18, "altered"},
-		{written(columnUnpositioned), ClassRelation, -19, "true 7 8 5"},
+		{written(columnUnpositioned), ClassRelation, -19, "true 7 8"},
 		{written(columnRowSecurity), ClassRelation, -20, "3"},
 	} {
 		if c.marker == nil {

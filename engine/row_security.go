@@ -16,6 +16,10 @@ const (
 	RowSecurityForced                          // If it is closed, it is closed to its owner too.
 )
 
+// RowSecurityOption is the storage parameter with which a dump carries the flags of a closed table, as a number.
+// PostgreSQL rejects it, so the table is not open in a copy there either.
+const RowSecurityOption = "seqd_closed"
+
 // RowSecurity returns the flags of a table.
 func (d *Database) RowSecurity(table OID) RowSecurity {
 	text, marked := d.notes.comment(ClassRelation, table, columnRowSecurity)

@@ -21,36 +21,34 @@ type Loader struct {
 	Start int64 // Microseconds since the Unix epoch. Process IDs are used again after a restart.
 }
 
-// unpositionedFormat has the fields of Unpositioned, and then the OID of the database that the Loader has used.
-const unpositionedFormat = "%t %d %d %d"
+// unpositionedFormat has the fields of Unpositioned.
+const unpositionedFormat = "%t %d %d"
 
-// Unpositioned returns the state of a sequence, and false unless it awaits its position from a dump. The copy of a
-// template has no Loader.
+// Unpositioned returns the state of a sequence, and false unless it awaits its position from a dump.
 func (d *Database) Unpositioned(seq OID) (u Unpositioned, ok bool) {
 	text, ok := d.notes.comment(ClassRelation, seq, columnUnpositioned)
 	if !ok || text == awaitsPosition {
 		return Unpositioned{}, ok
 	}
-	return parseUnpositioned(text, d.OID), true
+	return parseUnpositioned(text), true
 }
 
 // awaitsPosition is the text for the zero value. It can stay for good, so reading it must not allocate memory.
 const awaitsPosition = "no position"
 
-func parseUnpositioned(text string, in OID) (u Unpositioned) {
-	var database OID
-	_, _ = fmt.Sscanf(text, unpositionedFormat, &u.Suspended, &u.Loader.PID, &u.Loader.Start, &database) // Our own text.
-	if database != in {
-		u.Loader = Loader{}
-	}
+func parseUnpositioned(text string) (u Unpositioned) {
+	_, _ = fmt.Sscanf(text, unpositionedFormat, &u.Suspended, &u.Loader.PID, &u.Loader.Start) // Our own text.
 	return u
 }
+
+// MarksLoad reports whether c is the marker of Tx.SetUnpositioned.
+func (c *Comment) MarksLoad() bool { return c.Column == columnUnpositioned }
 
 // SetUnpositioned sets the result of Database.Unpositioned.
 func (t *Tx) SetUnpositioned(seq OID, u Unpositioned) error {
 	text := awaitsPosition
 	if u != (Unpositioned{}) {
-		text = fmt.Sprintf(unpositionedFormat, u.Suspended, u.Loader.PID, u.Loader.Start, t.database)
+		text = fmt.Sprintf(unpositionedFormat, u.Suspended, u.Loader.PID, u.Loader.Start)
 	}
 	return t.SetMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnUnpositioned, Text: text})
 }

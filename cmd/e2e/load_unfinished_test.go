@@ -103,8 +103,9 @@ func TestInterruptedLoad(t *testing.T) {
 	wantOutcome(t, c.DSN(1), suspended, "[[earlier,s]]")
 	wantOutcome(t, c.DSN(1), "SELECT nextval('positioned') > 500, nextval('running')", "[[t 1]]")
 
-	// A client has used one of its sequences, so the end of this session does not matter.
+	// A sequence that has returned a value keeps serving, and says nothing about the others.
 	running.Exec("CREATE SEQUENCE unused")
 	must.OK(t, errors.Join(c.KillAll(), c.RestartAll()))
-	wantOutcome(t, c.DSN(2), "SELECT nextval('unused')", "[[1]]")
+	wantOutcome(t, c.DSN(2), "BEGIN; ALTER SEQUENCE unused CACHE 2; SELECT nextval('unused')", positionNotLoaded)
+	wantOutcome(t, c.DSN(2), "SELECT nextval('running') > 1", "[[t]]")
 }

@@ -16,8 +16,9 @@ type loadProgress struct {
 	begun  bool // Markers may name this session as their Loader.
 	over   bool // The session has gone on to other work.
 	failed bool
-	// separate is set once the dump has tried to create a table or a sequence, or has found one of its objects or rows
-	// in place. It is then not the missing part of an earlier session's load.
+	copies int // Number of COPY statements so far.
+	// separate is set once the dump has begun a schema of its own, or has found one of its objects or its first rows in
+	// place. It is then not the missing part of an earlier session's load.
 	separate bool
 }
 
@@ -76,8 +77,11 @@ func (x ddlSession) SequenceCreated(seq engine.OID) error {
 // noteDumpStatement is called with each statement that is planned in dump mode.
 func (s *state) noteDumpStatement(stmt parser.Statement) {
 	switch stmt.(type) {
-	case *parser.CreateTableStmt, *parser.CreateSequenceStmt:
+	case *parser.CreateTableStmt, *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateExtensionStmt,
+		*parser.CreateFunctionStmt, *parser.CreateDomainStmt:
 		s.loadState().progress.separate = true
+	case *parser.CopyStmt:
+		s.loadState().progress.copies++
 	default:
 		if !dumprules.OccursInDump(stmt) {
 			s.endLoad(partial.Finished)
@@ -95,7 +99,7 @@ func (s *state) failLoad(err error) {
 
 	progress := &s.load.progress
 	progress.failed = true
-	progress.separate = progress.separate || dumprules.IsRepetition(err)
+	progress.separate = progress.separate || (progress.copies <= 1 && dumprules.IsRepetition(err))
 	s.reachStage(partial.Failed)
 }
 
@@ -117,6 +121,10 @@ func (s *Session) storeLoadNotes() {
 	if s.load != nil && s.load.progress.begun && !s.cachedSettings().restoringDump {
 		s.endLoad(partial.Finished)
 	}
+	if s.load != nil && !s.partial.IsEmpty() {
+		s.yieldCPU()
+		s.interrupt.BeforeWait()
+	}
 	for _, warning := range s.partial.Store(s.backend, s.database, uint64(s.pid)) {
 		s.notice(warning)
 	}
@@ -127,21 +135,23 @@ func (h valuesHost) SettleLoad(seq engine.OID, loader engine.Loader) error {
 	return h.s.session.evaluator().SettleLoad(seq, loader)
 }
 
-// SettleLoad implements query.Session. A session counts as gone if its node does not answer.
-func (e evaluator) SettleLoad(seq engine.OID, loader engine.Loader) error {
+// IsRunning implements query.Session. A session counts as gone if its node does not answer.
+func (e evaluator) IsRunning(loader engine.Loader) (bool, error) {
 	s := e.s
-	if loader == s.loaderID() {
-		return nil
-	}
-
 	s.yieldCPU()
 	s.interrupt.BeforeWait()
-	if loader.PID != s.pid {
-		if found, _ := s.entry.Host(s.notice).Find(int32(loader.PID)); found != nil && found.Start == loader.Start {
-			return nil
-		}
+	if loader.PID == s.pid {
+		return loader == s.loaderID(), nil
 	}
-	if err := s.interrupted(); err != nil {
+
+	found, _ := s.entry.Host(s.notice).Find(int32(loader.PID))
+	return found != nil && found.Start == loader.Start, s.interrupted()
+}
+
+// SettleLoad implements query.Session.
+func (e evaluator) SettleLoad(seq engine.OID, loader engine.Loader) error {
+	s := e.s
+	if running, err := e.IsRunning(loader); running || err != nil {
 		return err
 	}
 

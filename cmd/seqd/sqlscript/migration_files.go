@@ -16,8 +16,8 @@ type nameStyle struct {
 }
 
 var nameStyles = []nameStyle{
-	{up: sqlName(`(\d+)_.*\.up`), down: sqlName(`(\d+)_.*\.down`)},                  // golang-migrate and sqlx
-	{up: sqlName(`(.*?)(?:\.up)?`), down: sqlName(`(.*)\.(?:down|rollback)`)},       // yoyo, and tools like the former
+	{up: sqlName(`(\d+)_.*\.(?i:up)`), down: sqlName(`(\d+)_.*\.(?i:down)`)},        // golang-migrate and sqlx
+	{up: sqlName(`(.*?)(?i:\.up)?`), down: sqlName(`(.*)\.(?i:down|rollback)`)},     // yoyo, and tools like the former
 	{up: sqlName(`()(?:up|migration)`), down: sqlName(`()down`)},                    // Diesel and Prisma
 	{up: sqlName(`(\d+)\.do(?:\..*)?`), down: sqlName(`(\d+)\.undo(?:\..*)?`)},      // Postgrator
 	{up: sqlName(`V(\d[\d._]*?)__.*`), down: sqlName(`U(\d[\d._]*?)__.*`)},          // Flyway

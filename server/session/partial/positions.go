@@ -88,14 +88,15 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 	for seq := range db.Sequences {
 		if u, ok := db.Unpositioned(seq.OID); ok {
 			waiting = append(waiting, seq)
-			inService = inService || (!u.Suspended && seq.Offline() == 0 && called(seq))
+			// A running load may have set the position, and not yet removed the marker.
+			inService = inService || (u == engine.Unpositioned{} && seq.Offline() == 0 && called(seq))
 		}
 	}
 
 	for _, seq := range waiting {
 		old, _ := db.Unpositioned(seq.OID)
 		own := old.Loader == p.Loader
-		unused := !called(seq) || (seq.Offline() != 0 && own)
+		unused := !called(seq) || (seq.Offline() != 0 && (own || p.Created[seq.OID]))
 		idle := func() bool { return unused && !inService && !hasKeys(seq) }
 
 		next := old
@@ -107,10 +108,10 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 		case p.Stage == Finished && own: // A node that could not reach the session may have suspended the sequence.
 			next = engine.Unpositioned{}
 		case old.Suspended:
-		case p.Stage == Failed && p.Created[seq.OID] && own && unused,
+		case p.Stage == Failed && p.Created[seq.OID] && unused,
 			p.Stage == Failed && p.Continues && access.Owns(p.Role, seq.Owner) && idle():
 			next = engine.Unpositioned{Suspended: true}
-		case p.Stage == Interrupted && own && idle():
+		case p.Stage == Interrupted && own && unused && !hasKeys(seq):
 			next.Suspended = true
 		case own:
 			next = engine.Unpositioned{}

@@ -1,6 +1,8 @@
 package ddl
 
 import (
+	"strconv"
+
 	"seqd/engine"
 	"seqd/server/sql/dumprules"
 	"seqd/server/sql/namespace"
@@ -45,7 +47,8 @@ func (s *executor) checkDefault(
 	}
 
 	// A column of a missing type has become a text column, so it can keep a constant of that type.
-	if cast, ok := x.(*parser.TypeCast); ok && (typ == pgtypes.Text || typ == pgtypes.TextArray) {
+	if cast, ok := x.(*parser.TypeCast); ok && (typ == pgtypes.Text || typ == pgtypes.TextArray) &&
+		s.UnlessSkipping(err) == nil {
 		_, constant := cast.Arg.(*parser.Const)
 		if _, missing := namespace.Resolve(ev, &cast.Type); constant && missing != nil {
 			if null, err := query.CheckDefault(cast.Arg, ev, name, typ, typmod); err == nil {
@@ -72,6 +75,19 @@ func (s *executor) relaxRowSecurity(t *engine.Table, action string) error {
 		return s.Changes().SetRowSecurity(t.OID, flags&^engine.RowSecurityEnabled)
 	case parser.NoForceRowSecurity:
 		return s.Changes().SetRowSecurity(t.OID, flags&^engine.RowSecurityForced)
+	}
+
+	return nil
+}
+
+// keepClosed closes a new table if it was closed in the source of a dump.
+func (s *executor) keepClosed(t *engine.Table, options []parser.RelOption) error {
+	for _, o := range options {
+		if o.Name == engine.RowSecurityOption && !engine.IsTemporary(t.OID) {
+			flags, _ := strconv.Atoi(o.Value) // Any other value closes the table too.
+			forced := engine.RowSecurity(flags) & engine.RowSecurityForced
+			return s.Changes().SetRowSecurity(t.OID, engine.RowSecurityEnabled|forced)
+		}
 	}
 
 	return nil

@@ -6,7 +6,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
 )
 
@@ -114,7 +113,7 @@ func (s *executor) checkRowsOutsideRange(seq *engine.Sequence) error {
 		}
 
 		for i, c := range t.Columns {
-			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !s.fillsColumn(seq, t, i) {
+			if !s.fillsColumn(seq, t, i) {
 				continue
 			}
 

@@ -100,7 +100,7 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 	}
 
 	s.SetOnCommit(m.table.OID, c.OnCommit)
-	return tag, nil
+	return tag, s.keepClosed(m.table, c.RelOptions)
 }
 
 func errOnCommit() error {

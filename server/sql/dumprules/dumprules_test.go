@@ -101,6 +101,7 @@ func TestSetLocalDoesNotStartDumpMode(t *testing.T) {
 func TestSequenceChangesAreNeverSkipped(t *testing.T) {
 	runScript(t, pgDump+`
 		CREATE TABLE a (id serial, n int CHECK (n > 0)); CREATE TABLE i (id int GENERATED ALWAYS AS IDENTITY)
+		SELECT pg_catalog.setval('a_id_seq', 1, false)
 		CREATE FUNCTION f() RETURNS missing LANGUAGE sql AS 'SELECT 1' => SKIPPED
 		DO $$ BEGIN PERFORM setval('a_id_seq', 25), f(); END $$ => 42883
 		CALL p() => 42883

@@ -59,7 +59,7 @@ func TestGoPatternsLoadOnlyWithSkipping(t *testing.T) {
 		CREATE TABLE u (a text)
 		CREATE FUNCTION discard_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'
 	`
-	const leave = "\nRESET check_function_bodies; RESET seqd.skip_unsupported\n"
+	const leave = "\nRESET check_function_bodies; SET seqd.skip_unsupported = off\n"
 	for name, c := range goPatterns {
 		t.Run(name, func(t *testing.T) {
 			runScript(t, setup+leave+c.define+" => 2201B\n"+

@@ -2,25 +2,24 @@ package dumprules
 
 import (
 	"slices"
+	"strings"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/parser"
 )
 
-// OccursInDump reports whether pg_dump can write a statement. A driver or a migration tool that has loaded a dump keeps
-// its settings, so only its first other statement shows that the load is over.
+// OccursInDump reports whether a dump can have a statement, even after editing. A driver or a migration tool
+// that has loaded a dump keeps its settings, so only its first other statement shows that the load is over.
 func OccursInDump(stmt parser.Statement) bool {
 	switch stmt := stmt.(type) {
 	case *parser.SelectStmt:
 		if SkippedCall(stmt) != "" {
 			return true
 		}
-		if len(stmt.Targets) != 1 || has[*parser.RangeVar](stmt) || has[*parser.ParamRef](stmt) {
-			return false
-		}
-		call, ok := stmt.Targets[0].Expr.(*parser.FuncCall)
-		return ok && slices.Contains([]string{"setval", "set_config"}, call.Name[len(call.Name)-1])
+		allocates := func(call *parser.FuncCall) bool { return strings.HasPrefix(call.Name[len(call.Name)-1], "nextval") }
+		return !has[*parser.RangeVar](stmt) && !has[*parser.ParamRef](stmt) &&
+			!slices.ContainsFunc(parser.NodesIn[*parser.FuncCall](stmt), allocates)
 	case *parser.InsertStmt:
 		return stmt.Returning == nil && !has[*parser.ParamRef](stmt.Source)
 	case *parser.UpdateStmt:

@@ -87,6 +87,10 @@ func TestLoadInSeveralSessions(t *testing.T) {
 		"database in service": {"SELECT nextval('s')", failingRows, "none"},
 		"the schema again":    {"", "CREATE SEQUENCE s => 42P07\n" + unsupported, "none"},
 		"the rows again":      {"INSERT INTO t VALUES (1)", "COPY t FROM stdin <= 1 => 23505\n" + failingRows, "none"},
+		"some rows again":     {"INSERT INTO t VALUES (1)", "COPY t FROM stdin <= 2\nCOPY t FROM stdin <= 1 => 23505", "s,t_id_seq"},
+		"an edited dump":      {"", "SELECT now()\n" + failingRows, "s,t_id_seq"},
+		"an extension":        {"", "CREATE EXTENSION postgis => 0A000", "none"},
+		"in batches":          {"", "CREATE SEQUENCE a; CREATE SEQUENCE b\n" + unsupported, "a,b"},
 		"another dump":        {"", "CREATE SEQUENCE other\n" + unsupported, "other"},
 		"another role":        {"CREATE ROLE joe; SET ROLE joe", unsupported, "none"},
 	} {
@@ -102,7 +106,7 @@ func TestOtherErrorsSuspendNothing(t *testing.T) {
 		"migration":            "SET seqd.skip_unsupported = off\n" + create + unsupported,
 		"after the dump":       header + create + "RESET check_function_bodies\n" + unsupported,
 		"a pooled connection":  header + create + "SELECT a FROM missing => 42P01\n" + unsupported,
-		"after a transaction":  header + "BEGIN\n" + create + "COMMIT\n" + unsupported,
+		"after a transaction":  header + "BEGIN\n" + create + "COMMIT\nSELECT count(*) FROM pg_class\n" + unsupported,
 		"in the next dump":     header + create + header + "CREATE TABLE t (a int)\n" + unsupported,
 		"in the previous dump": header + unsupported + header + create,
 	} {
@@ -126,7 +130,7 @@ func TestRowSecurityClosesTable(t *testing.T) {
 		DELETE FROM t => 42501
 		SET ROLE reader; SELECT a FROM t => 42501
 		SET ROLE exempt; SELECT a FROM t => 1
-		SELECT relacl IS NULL, attacl IS NULL FROM pg_class, pg_attribute WHERE oid = 't'::regclass AND attrelid = oid AND attnum = 1 => t|t
+		SELECT reloptions[1] LIKE 'seqd_closed=_' FROM pg_class WHERE oid = 't'::regclass => t
 		`
 	const reopen = `SET ROLE keeper; SELECT a FROM t => 1
 		ALTER TABLE t DISABLE ROW LEVEL SECURITY
@@ -141,6 +145,14 @@ func TestRowSecurityClosesTable(t *testing.T) {
 			"ALTER TABLE ONLY t FORCE ROW LEVEL SECURITY\nALTER TABLE t ENABLE ROW LEVEL SECURITY",
 			closed + "SET ROLE keeper; SELECT a FROM t => 42501\n" +
 				"SET ROLE keeper; ALTER TABLE t NO FORCE ROW LEVEL SECURITY\n" + reopen,
+		},
+		"in a DO block": {"DO 'BEGIN ALTER TABLE t ENABLE ROW LEVEL SECURITY; END' => 0A000", closed + reopen},
+		"failed migration": {reconnect + "SET seqd.skip_unsupported = off\nBEGIN\n" +
+			"ALTER TABLE t ENABLE ROW LEVEL SECURITY => 0A000\nROLLBACK", ""},
+		"from a dump of seqd": {
+			"DROP TABLE t CASCADE; CREATE TABLE t (a int) WITH (seqd_closed='1'); INSERT INTO t VALUES (1)\n" +
+				"ALTER TABLE t OWNER TO keeper; CREATE VIEW v WITH (security_invoker) AS SELECT a FROM t",
+			closed + reopen,
 		},
 		"only a policy": {"CREATE POLICY p ON t USING (false) => SKIPPED", ""},
 		"only forced":   {"ALTER TABLE t FORCE ROW LEVEL SECURITY => SKIPPED", ""},

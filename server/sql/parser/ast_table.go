@@ -109,6 +109,7 @@ type CreateTableStmt struct {
 	Name        RangeVar
 	Elements    []TableElement
 	OnCommit    OnCommit
+	RelOptions  []RelOption
 	Tablespace  string
 	Unsupported string
 	Parents     []RangeVar

@@ -108,7 +108,7 @@ func (p *parser) tableOptions(s *CreateTableStmt) {
 	}
 
 	if p.gotWith() {
-		p.relOptions()
+		s.RelOptions = p.relOptions()
 	} else {
 		p.gotWords(kwWithout, kwOids)
 	}

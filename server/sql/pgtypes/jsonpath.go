@@ -149,7 +149,8 @@ func (p *jsonpathParser) binary(level int) pathExpr {
 		left = p.stringPredicate(left)
 	}
 
-	for slices.Contains(pathOperators[level], p.token) {
+	for chain := 0; slices.Contains(pathOperators[level], p.token); chain++ {
+		p.require(chain < maxNesting) // Each operator copies the text before it, and adds parentheses.
 		op := strings.Replace(p.next(), "<>", "!=", 1)
 		right := p.binary(level + 1)
 		p.require(left.predicate == (level <= pathAnd) && right.predicate == left.predicate)

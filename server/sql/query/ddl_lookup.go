@@ -2,6 +2,8 @@ package query
 
 import (
 	"cmp"
+	"strconv"
+	"strings"
 
 	"seqd/engine"
 	"seqd/server/sql/builtin"
@@ -118,7 +120,7 @@ func IndexColumnName(s Session, x parser.Expr) string {
 	return cmp.Or(name, "expr")
 }
 
-// ColumnHasValueBetween reports whether an integer column contains a value from low to high, inclusive. It stops at
+// ColumnHasValueBetween reports whether a column contains an integer from low to high, inclusive. It stops at
 // the first such row. The caller must hold a lock on the table.
 func ColumnHasValueBetween(s Session, table *engine.Table, column int16, low, high int64) (bool, error) {
 	seen, err := s.Peek(table.OID)
@@ -131,15 +133,27 @@ func ColumnHasValueBetween(s Session, table *engine.Table, column int16, low, hi
 
 	rel := newHeapRelation(s.Database(), table)
 	scan, row, at := &heapScan{s: s, r: rel, rows: seen.Rows}, make([]value, len(rel.columns)), rel.place(column)
+	typ := pgtypes.OID(table.ColumnAt(column).Type)
 	for {
 		if ok, err := scan.Next(row); !ok || err != nil {
 			return false, err
 		}
-		if v := row[at]; !v.IsNull() && low <= v.Int() && v.Int() <= high {
+		if id, ok := idOf(typ, row[at]); ok && low <= id && id <= high {
 			return true, nil
 		}
 		if err := r.tick(); err != nil {
 			return false, err
 		}
 	}
+}
+
+// idOf returns the integer that a value is or spells. Columns of the types numeric and text can store IDs too.
+func idOf(typ pgtypes.OID, v value) (int64, bool) {
+	if v.IsNull() {
+		return 0, false
+	}
+
+	whole, _, _ := strings.Cut(string(pgtypes.AppendText(nil, typ, v)), ".")
+	id, err := strconv.ParseInt(whole, 10, 64)
+	return id, err == nil
 }

@@ -127,6 +127,15 @@ func guardDumpedPosition(s Session, oid engine.OID, position *int64, called *boo
 	}
 
 	missing := s.Catalog().Missing(s.Database(), seq, nil)
+	if u, _ := s.Database().Unpositioned(oid); u.Loader != (engine.Loader{}) && missing.Position == "" && !*called {
+		running, err := s.IsRunning(u.Loader)
+		if err != nil {
+			return err
+		}
+		if !running {
+			missing.Position = engine.PositionNotLoaded
+		}
+	}
 	if missing.Position == engine.Held {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 			"cannot dump suspended sequence \"%s\"", seq.Name).

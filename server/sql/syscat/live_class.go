@@ -2,12 +2,12 @@ package syscat
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
 	"seqd/engine"
-	"seqd/engine/acl"
 	"seqd/engine/sequence"
 	"seqd/server/sql/builtin"
 	"seqd/server/sql/pgtypes"
@@ -169,8 +169,13 @@ func tableClass(env Env, row []value, t *engine.Table) {
 		identity:    'd',
 		frozen:      717,
 		multi:       1,
-		acl:         tableACL(env, t, t.ACL),
+		acl:         ACL(env.Catalog(), t.ACL),
 	}
+	if db := env.Database(); db.IsClosed(t.OID) {
+		option := fmt.Sprintf("%s=%d", engine.RowSecurityOption, db.RowSecurity(t.OID))
+		c.options = pgtypes.List(pgtypes.Text, []value{text(option)})
+	}
+
 	env.Database().IndexesOf(t.OID, func(*engine.Index) bool {
 		c.hasIndex = true
 		return false
@@ -337,7 +342,7 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 			dropped:  c.Dropped,
 			computed: c.Generated,
 			coll:     ColumnCollation(env, c),
-			acl:      tableACL(env, t, c.ACL),
+			acl:      ACL(env.Catalog(), c.ACL),
 		}
 
 		a.domain = pgtypes.OID(c.Domain)
@@ -442,13 +447,4 @@ func SequenceType(t sequence.Type) pgtypes.OID {
 	}
 
 	return pgtypes.Int8
-}
-
-// tableACL returns the privileges on a table or on one of its columns. A closed table shows none, because pg_dump would
-// otherwise grant them on a copy that is not closed.
-func tableACL(env Env, t *engine.Table, list acl.ACL) value {
-	if env.Database().IsClosed(t.OID) {
-		list = nil
-	}
-	return ACL(env.Catalog(), list)
 }
