@@ -135,8 +135,8 @@ func (h valuesHost) SettleLoad(seq engine.OID, loader engine.Loader) error {
 	return h.s.session.evaluator().SettleLoad(seq, loader)
 }
 
-// IsRunning implements query.Session. A session counts as gone if its node does not answer.
-func (e evaluator) IsRunning(loader engine.Loader) (bool, error) {
+// LoadIsIntact implements query.Session. A session counts as gone if its node does not answer.
+func (e evaluator) LoadIsIntact(loader engine.Loader) (bool, error) {
 	s := e.s
 	s.yieldCPU()
 	s.interrupt.BeforeWait()
@@ -145,13 +145,31 @@ func (e evaluator) IsRunning(loader engine.Loader) (bool, error) {
 	}
 
 	found, _ := s.entry.Host(s.notice).Find(int32(loader.PID))
-	return found != nil && found.Start == loader.Start, s.interrupted()
+	if err := s.interrupted(); err != nil || (found != nil && found.Start == loader.Start) {
+		return err == nil, err
+	}
+
+	// The session may have finished its load just before it closed.
+	if err := s.backend.CatchUp(s.interrupt); err != nil {
+		return false, s.clientError(err)
+	}
+
+	db, ok := s.backend.Catalog().DatabaseByOID(s.database)
+	if ok {
+		for seq := range db.Sequences {
+			if u, _ := db.Unpositioned(seq.OID); u.Loader == loader {
+				return false, nil
+			}
+		}
+	}
+
+	return true, nil
 }
 
 // SettleLoad implements query.Session.
 func (e evaluator) SettleLoad(seq engine.OID, loader engine.Loader) error {
 	s := e.s
-	if running, err := e.IsRunning(loader); running || err != nil {
+	if intact, err := e.LoadIsIntact(loader); intact || err != nil {
 		return err
 	}
 

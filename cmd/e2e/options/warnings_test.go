@@ -80,7 +80,7 @@ func TestShufflingOverIDsFails(t *testing.T) {
 			"CREATE SEQUENCE s MINVALUE 5000 START 5000 WITH (values = shuffled)",
 		"CREATE SEQUENCE s START 5000" + fails + "\n" + move(5000) + shuffle,
 		"CREATE SEQUENCE s START 5000\nALTER SEQUENCE s RESTART WITH 1" + shuffle,
-		"CREATE SEQUENCE s START 5000; SET check_function_bodies = off" + shuffle,
+		"CREATE SEQUENCE s START 5000; SET check_function_bodies = off" + fails,
 		"CREATE TABLE t (k serial PRIMARY KEY, id int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s))" + shuffle +
 			"\nALTER SEQUENCE s START 5000\nCREATE TABLE u (LIKE t INCLUDING ALL)",
 
@@ -95,7 +95,10 @@ func TestShufflingOverIDsFails(t *testing.T) {
 		filled + fails + needs(51),
 		table + "INSERT INTO t VALUES (2147483647)" + fails,
 		filled + "\nBEGIN; DELETE FROM t" + shuffle + "\nCOMMIT",
-		filled + "; SET check_function_bodies = off" + shuffle,
+		filled + "; SET check_function_bodies = off" + fails,
+		filled + "; SET check_function_bodies = off; SET search_path = ''\n" +
+			"SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled'",
+		"CREATE SEQUENCE s; CREATE TABLE t (id numeric DEFAULT nextval('s')); INSERT INTO t VALUES (5)" + fails,
 		foreign + "; SET ROLE labeler" + shuffle,
 		foreign + "; GRANT SELECT ON t TO labeler; SET ROLE labeler" + fails,
 	} {

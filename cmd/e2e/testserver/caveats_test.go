@@ -13,7 +13,7 @@ import (
 // TestCaveats checks that a run says in one line why it proves less than it seems, and is silent otherwise.
 func TestCaveats(t *testing.T) {
 	psql := pgserver.Program(t, "psql")
-	const dump = "SET check_function_bodies = false; CREATE TABLE t (during tstzrange);\n"
+	const dump = "SET seqd.skip_unsupported = on; SET check_function_bodies = false; CREATE TABLE t (during tstzrange);\n"
 	const exclusion = "ALTER TABLE t ADD CONSTRAINT c EXCLUDE USING gist (during WITH &&);\n"
 	const recreate = `-c "DROP DATABASE $PGDATABASE" -c "CREATE DATABASE $PGDATABASE"`
 	const fill = `-c "CREATE TABLE t AS SELECT repeat('x', 900000)"`

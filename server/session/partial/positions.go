@@ -96,7 +96,7 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 	for _, seq := range waiting {
 		old, _ := db.Unpositioned(seq.OID)
 		own := old.Loader == p.Loader
-		unused := !called(seq) || (seq.Offline() != 0 && (own || p.Created[seq.OID]))
+		unused := !called(seq) || (seq.Offline() != 0 && own)
 		idle := func() bool { return unused && !inService && !hasKeys(seq) }
 
 		next := old

@@ -79,7 +79,7 @@ func TestQueriesRejectGoPatterns(t *testing.T) {
 
 func TestOtherTextsAreNotGoPatterns(t *testing.T) {
 	runScript(t, `
-		RESET check_function_bodies; RESET seqd.skip_unsupported
+		RESET check_function_bodies; SET seqd.skip_unsupported = off
 		CREATE TABLE t (a text DEFAULT '\p{L}' CHECK (a <> '\pL' AND a ~ '^\\p' AND '\pL' ~ a)) => CREATE TABLE
 		CREATE VIEW pieces AS SELECT a ~ ('^\d{1,' || length(a) || '}') x, a ~ ('a{1' || ',2}') y, regexp_like(a, 'a{1' || a) z FROM t => CREATE VIEW
 		CREATE VIEW arguments AS SELECT regexp_replace('\pL', a, '\pL') x, regexp_like(a, '\pL', 'q') y, a LIKE '\pL' z FROM t => CREATE VIEW

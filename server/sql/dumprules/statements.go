@@ -18,8 +18,9 @@ func OccursInDump(stmt parser.Statement) bool {
 			return true
 		}
 		allocates := func(call *parser.FuncCall) bool { return strings.HasPrefix(call.Name[len(call.Name)-1], "nextval") }
-		return !has[*parser.RangeVar](stmt) && !has[*parser.ParamRef](stmt) &&
-			!slices.ContainsFunc(parser.NodesIn[*parser.FuncCall](stmt), allocates)
+		calls := parser.NodesIn[*parser.FuncCall](stmt) // A pool's SELECT 1 has none.
+		return len(calls) > 0 && !slices.ContainsFunc(calls, allocates) &&
+			!has[*parser.RangeVar](stmt) && !has[*parser.ParamRef](stmt)
 	case *parser.InsertStmt:
 		return stmt.Returning == nil && !has[*parser.ParamRef](stmt.Source)
 	case *parser.UpdateStmt:

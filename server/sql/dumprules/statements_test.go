@@ -154,6 +154,8 @@ func TestRowSecurityClosesTable(t *testing.T) {
 				"ALTER TABLE t OWNER TO keeper; CREATE VIEW v WITH (security_invoker) AS SELECT a FROM t",
 			closed + reopen,
 		},
+		"under a savepoint": {reconnect + "SET seqd.skip_unsupported = off\nBEGIN; SAVEPOINT a\n" +
+			"ALTER TABLE t ENABLE ROW LEVEL SECURITY => 0A000\nROLLBACK TO a; COMMIT", closed + reopen},
 		"only a policy": {"CREATE POLICY p ON t USING (false) => SKIPPED", ""},
 		"only forced":   {"ALTER TABLE t FORCE ROW LEVEL SECURITY => SKIPPED", ""},
 		"not the owner": {"SET ROLE app\nCREATE POLICY p ON t USING (false)\n" + header +

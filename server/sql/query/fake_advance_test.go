@@ -14,6 +14,6 @@ func (*fakeSession) Skip(string, engine.OID, engine.SkipCount, bool) (int64, err
 
 func (*fakeSession) CatalogChanges(string) (*engine.Tx, error) { return nil, errors.ErrUnsupported }
 
-func (*fakeSession) IsRunning(engine.Loader) (bool, error) { return true, nil }
+func (*fakeSession) LoadIsIntact(engine.Loader) (bool, error) { return true, nil }
 
 func (*fakeSession) SettleLoad(engine.OID, engine.Loader) error { return nil }

@@ -128,11 +128,11 @@ func guardDumpedPosition(s Session, oid engine.OID, position *int64, called *boo
 
 	missing := s.Catalog().Missing(s.Database(), seq, nil)
 	if u, _ := s.Database().Unpositioned(oid); u.Loader != (engine.Loader{}) && missing.Position == "" && !*called {
-		running, err := s.IsRunning(u.Loader)
+		intact, err := s.LoadIsIntact(u.Loader)
 		if err != nil {
 			return err
 		}
-		if !running {
+		if !intact {
 			missing.Position = engine.PositionNotLoaded
 		}
 	}

@@ -140,10 +140,12 @@ func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
 	check(linearWork, 1.5*factor)
 }
 
-// Writes do not compute the keys of an index that is not unique, so a table can have a row whose key fails.
+// A dump's load, or an earlier release, can store a row whose key fails in an index that is not unique.
 func TestFailingIndexKeyFallsBackToScan(t *testing.T) {
 	conn := connectInProcess(t)
+	runSQL(t, conn, "SET seqd.skip_unsupported = on; SET check_function_bodies = off")
 	runSQL(t, conn, "CREATE TABLE t (x int); CREATE INDEX ON t ((12 / x)); INSERT INTO t VALUES (3), (0), (6), (2)")
+	runSQL(t, conn, "RESET ALL")
 
 	for _, test := range [][2]string{
 		{"SELECT x FROM t WHERE x <> 0 AND 12 / x = 4", "3"},
