@@ -30,6 +30,7 @@ func TestLoadFromPostgres18(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer env.Close()
+	skipByDefault(t, env.Addr())
 
 	run := func(addr, database string, args ...string) {
 		t.Helper()

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -69,7 +70,7 @@ func TestFailedLoad(t *testing.T) {
 	wantOutcome(t, dsn(s.Addr(), "rows"), "SELECT nextval('s')", positionNotLoaded)
 
 	rows, err := sqltest.TryRun(t.Context(), dsn(s.Addr(), "jobs"), "SELECT nextval('s') > 500, nextval('t_id_seq') > 2000")
-	if (err != nil && !strings.Contains(err.Error(), positionNotLoaded)) || (err == nil && rows.Text() != "t|t") {
+	if (err != nil && !strings.Contains(err.Error(), positionNotLoaded)) || (err == nil && fmt.Sprint(rows) != "[[t t]]") {
 		t.Errorf("after a failed pg_restore --jobs, got %v, %v", rows, err)
 	}
 }

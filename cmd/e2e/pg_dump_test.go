@@ -230,5 +230,5 @@ var unheld = []string{
 	"TYPE public.pair", "FUNCTION", "AGGREGATE", "COLLATION", "MATERIALIZED VIEW",
 	"COMMENT public.FUNCTION", "TABLE public.moody", "TABLE public.part", "TABLE public.child", "TABLE ATTACH",
 	"STATISTICS", "RULE", "POLICY", "ROW SECURITY", "PUBLICATION", "ACL public.FUNCTION",
-	"ACL public.COLUMN", "CONSTRAINT public.excl",
+	"TABLE public.withrows", "ACL public.COLUMN", "CONSTRAINT public.excl",
 }

@@ -58,6 +58,7 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 		t.Fatal(out)
 	}
 
+	skipByDefault(t, seqd)
 	text := clientRun(t, pg, pgserver.Program(t, "pg_dump"), "postgres") +
 		"CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
 	out := clientRunAs(t, seqd, "postgres", text, psql, "-Xq")

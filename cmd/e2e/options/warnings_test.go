@@ -96,7 +96,7 @@ func TestShufflingOverIDsFails(t *testing.T) {
 		table + "INSERT INTO t VALUES (2147483647)" + fails,
 		filled + "\nBEGIN; DELETE FROM t" + shuffle + "\nCOMMIT",
 		filled + "; SET check_function_bodies = off" + fails,
-		filled + "; SET check_function_bodies = off; SET search_path = ''\n" +
+		filled + "; SET check_function_bodies = off; SELECT set_config('search_path', '', false)\n" +
 			"SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled'",
 		"CREATE SEQUENCE s; CREATE TABLE t (id numeric DEFAULT nextval('s')); INSERT INTO t VALUES (5)" + fails,
 		foreign + "; SET ROLE labeler" + shuffle,
