@@ -33,7 +33,7 @@ func (d *Database) Unpositioned(seq OID) (u Unpositioned, ok bool) {
 	return parseUnpositioned(text), true
 }
 
-// awaitsPosition is the text for the zero value. It can stay for good, so reading it must not allocate memory.
+// awaitsPosition is the text for the zero value. It can stay permanently, so reading it must not allocate memory.
 const awaitsPosition = "no position"
 
 func parseUnpositioned(text string) (u Unpositioned) {

@@ -121,13 +121,16 @@ func (h *halves) statement() {
 const UseMigrationTool = `Instead of running migrations as scripts, run their tool after the server has started, as in "seqd run -- sh -c 'MIGRATE && TEST'".`
 
 var (
+	//lint:ignore ST1005 The hint consists of sentences.
 	errDownFile = errors.New("the file's name marks it as a down migration, which would undo a part of the schema" +
 		"\nHINT: " + UseMigrationTool + " Or leave this file out. If it is not a down migration, rename it.")
+	//lint:ignore ST1005 As above.
 	errHashMarker = errors.New("the script is an evolution of Play, and its lines that begin with # are not SQL" +
 		"\nHINT: " + UseMigrationTool + " Or remove those lines and the down half.")
 )
 
 func errDownHalf(line int) error {
+	//lint:ignore ST1005 The hint consists of sentences.
 	return fmt.Errorf("the comment on line %d begins a down migration, which would undo a part of the schema"+
 		"\nHINT: %s Or remove the down half. If the comment means something else, reword it.", line, UseMigrationTool)
 }

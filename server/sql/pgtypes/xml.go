@@ -211,7 +211,7 @@ func isWellFormedTag(m *meter.Meter, tag xml.StartElement, raw string) bool {
 		m.Grow(2 * meter.Step)
 		quote := strings.IndexAny(raw, `"'`)
 		_, raw, _ = strings.Cut(raw[quote+1:], raw[quote:quote+1])
-		if seen[a.Name] || strings.IndexAny(raw[:1], "/>"+spaces) < 0 {
+		if seen[a.Name] || !strings.ContainsAny(raw[:1], "/>"+spaces) {
 			return false
 		}
 

@@ -34,6 +34,7 @@ func checkOrder(dir string, scripts []string) error {
 
 		version := parseVersion(m[1])
 		if slices.CompareFunc(version, highest, compareNumbers) < 0 {
+			//lint:ignore ST1005 The hint consists of sentences.
 			return fmt.Errorf("%s: %s would run before %s, because scripts run in alphabetical order"+
 				"\nHINT: %s Or pass each file with its own --init. Or give all versions the same length, as in V02.0__ and V10.1__.",
 				dir, filepath.Base(previous), filepath.Base(script), sqlscript.UseMigrationTool)
