@@ -239,8 +239,9 @@ func TestDeleteOldRequestsInterrupted(t *testing.T) {
 		leader, err := cluster.Leader()
 		must.OK(t, err)
 		operator := connectKeys(t, cluster.Nodes[(leader+1)%3])
-		operator.run(numberInvoices(2026, tenants, tenants), steps.begin)
+		operator.run(numberInvoices(2026, tenants, tenants))
 		before := operator.outcome(countersDigest)
+		operator.run(steps.begin)
 
 		first, err := cluster.Committed(leader)
 		must.OK(t, err)
