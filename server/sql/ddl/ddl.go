@@ -22,6 +22,7 @@ import (
 type executor struct {
 	Session
 	atStart *engine.Database // the database when the statement began
+	copied  []engine.Object  // The tables that LIKE names, and their indexes.
 	// shuffled lists the pairs of a table and a shuffled sequence that the statement may have connected.
 	shuffled [][2]engine.OID
 }

@@ -17,20 +17,23 @@ import (
 // stored it. This file keeps such patterns out of new definitions. It works on tokens, because the body of a function
 // cannot be analyzed before the objects that it uses exist.
 
-// rejectGoPatterns rejects a constant regular expression in Go's syntax that o has, and its previous definition lacks.
+// rejectGoPatterns rejects a constant regular expression in Go's syntax in o, unless its previous definition
+// has the pattern, or an object that the statement copies.
 func (s *executor) rejectGoPatterns(old, o engine.Object) error {
-	before := storedCode(old)
-	added, err := s.constantPatterns(o, newTexts(before, storedCode(o)))
+	added, err := s.constantPatterns(o, newTexts(storedCode(old), storedCode(o)))
 	if err != nil || len(added) == 0 {
 		return err
 	}
 
-	kept, err := s.constantPatterns(old, before)
-	if err != nil {
-		return err
+	for _, source := range append(slices.Clip(s.copied), old) {
+		kept, err := s.constantPatterns(source, storedCode(source))
+		if err != nil {
+			return err
+		}
+		added = newTexts(kept, added)
 	}
 
-	for _, pattern := range newTexts(kept, added) {
+	for _, pattern := range added {
 		err := scalar.RejectGoSyntax(s.Evaluator().TimeSlice().Meter(), pattern)
 		code := sqlstate.CodeOf(err)
 		if code == sqlstate.InvalidRegularExpression || code == sqlstate.FeatureNotSupported {
@@ -78,9 +81,6 @@ func storedQuery(o engine.Object) *engine.View {
 	return nil
 }
 
-// tokenSize is the approximate memory of a token in a list, in bytes.
-const tokenSize = 100
-
 // constantPatterns returns the constant regular expressions in some of the texts of o.
 func (s *executor) constantPatterns(o engine.Object, texts []string) (patterns []string, err error) {
 	ev := s.Evaluator()
@@ -97,13 +97,13 @@ func (s *executor) constantPatterns(o engine.Object, texts []string) (patterns [
 			quoting.Escapes = conforming == "off"
 		}
 
-		var list tokenList
+		var list parser.Tokens
 		err := parser.Scan(ev.TimeSlice().Meter(), namespace.NameTypes(ev, text), quoting, func(t parser.Token) error {
 			list = append(list, t)
-			return account.Take(tokenSize)
+			return account.Take(parser.TokenSize)
 		})
 		if err == nil {
-			patterns = append(patterns, list.patterns()...)
+			patterns = append(patterns, patternsIn(list)...)
 		} else if !isLexicalError(err) { // A function with a lexical error fails when it is called.
 			return nil, err
 		}
@@ -117,20 +117,12 @@ func isLexicalError(err error) bool {
 	return code == sqlstate.SyntaxError || code == sqlstate.FeatureNotSupported || strings.HasPrefix(string(code), "22")
 }
 
-// tokenList is SQL or PL/pgSQL text.
-type tokenList []parser.Token
-
-// is reports whether the token at i is one of the given words, operators or punctuation marks.
-func (l tokenList) is(i int, texts ...string) bool {
-	return i >= 0 && i < len(l) && l[i].Class != parser.TokenString && slices.Contains(texts, l[i].Text)
-}
-
-// endsOperator reports whether the token at i is the last of an operator that takes a regular expression.
-func (l tokenList) endsOperator(i int) bool {
-	if l.is(i, ")") && l.is(i-2, ".") { // OPERATOR(schema.~)
+// endsRegexOperator reports whether the token at i is the last of an operator that takes a regular expression.
+func endsRegexOperator(l parser.Tokens, i int) bool {
+	if l.Is(i, ")") && l.Is(i-2, ".") { // OPERATOR(schema.~)
 		i--
 	}
-	return l.is(i, "~", "~*", "!~", "!~*")
+	return l.Is(i, "~", "~*", "!~", "!~*")
 }
 
 // bracket is an open parenthesis or square bracket.
@@ -140,8 +132,8 @@ type bracket struct {
 	starts   []int  // The first token of each argument or element.
 }
 
-// patterns returns the constants that are used as regular expressions.
-func (l tokenList) patterns() (list []string) {
+// patternsIn returns the constants that are used as regular expressions.
+func patternsIn(l parser.Tokens) (list []string) {
 	var open []bracket
 	add := func(pattern string, ok bool) {
 		if ok {
@@ -152,25 +144,25 @@ func (l tokenList) patterns() (list []string) {
 	for i := range l {
 		top := len(open) - 1
 		switch {
-		case l.endsOperator(i):
-			add(l.constant(i+1, false))
-		case l.is(i, "similar") && l.is(i+1, "to"):
-			if pattern, ok := l.constant(i+2, false); ok && !l.is(i+3, "escape") {
+		case endsRegexOperator(l, i):
+			add(stringConstant(l, i+1, false))
+		case l.Is(i, "similar") && l.Is(i+1, "to"):
+			if pattern, ok := stringConstant(l, i+2, false); ok && !l.Is(i+3, "escape") {
 				add(fromSimilar(pattern))
 			}
-		case l.is(i, "(", "["):
+		case l.Is(i, "(", "["):
 			b := bracket{name: l[max(i-1, 0)].Text, starts: []int{i + 1}}
-			b.patterns = l.is(i-1, "array") && l.is(i-3, "any", "some", "all") && l.endsOperator(i-4)
+			b.patterns = l.Is(i-1, "array") && l.Is(i-3, "any", "some", "all") && endsRegexOperator(l, i-4)
 			open = append(open, b)
 		case top < 0:
-		case l.is(i, ",") || (l.is(i, "from", "for") && open[top].name == "substring"):
+		case l.Is(i, ",") || (l.Is(i, "from", "for") && open[top].name == "substring"):
 			open[top].starts = append(open[top].starts, i+1)
-		case l.is(i, ")", "]"):
-			for _, start := range l.patternArguments(open[top]) {
-				add(l.constant(start, true))
+		case l.Is(i, ")", "]"):
+			for _, start := range patternArguments(l, open[top]) {
+				add(stringConstant(l, start, true))
 			}
 			if b := open[top]; b.name == "similar_to_escape" && len(b.starts) == 1 {
-				if pattern, ok := l.constant(b.starts[0], true); ok {
+				if pattern, ok := stringConstant(l, b.starts[0], true); ok {
 					add(fromSimilar(pattern))
 				}
 			}
@@ -188,7 +180,7 @@ var flagsArgument = map[string]int{
 }
 
 // patternArguments returns the first tokens of the regular expressions directly inside a pair of brackets.
-func (l tokenList) patternArguments(b bracket) []int {
+func patternArguments(l parser.Tokens, b bracket) []int {
 	flagsAt, takesPattern := flagsArgument[b.name]
 	switch {
 	case b.patterns:
@@ -198,7 +190,7 @@ func (l tokenList) patternArguments(b bracket) []int {
 	case !takesPattern || len(b.starts) < 2:
 		return nil
 	case len(b.starts) > flagsAt:
-		if flags, _ := l.constant(b.starts[len(b.starts)-1], true); strings.ContainsAny(flags, "qxbe") {
+		if flags, _ := stringConstant(l, b.starts[len(b.starts)-1], true); strings.ContainsAny(flags, "qxbe") {
 			return nil // These flags select another syntax.
 		}
 	}
@@ -206,13 +198,13 @@ func (l tokenList) patternArguments(b bracket) []int {
 	return b.starts[1:2]
 }
 
-// constant returns the value of the operand or argument that begins at i, if it consists of string constants with casts
+// stringConstant returns the value of the operand or argument that begins at i, if it consists of string constants with casts
 // and concatenation.
-func (l tokenList) constant(i int, isArgument bool) (value string, ok bool) {
+func stringConstant(l parser.Tokens, i int, isArgument bool) (value string, ok bool) {
 	var b strings.Builder
 	depth := 0
 	for {
-		for ; l.is(i, "("); i++ {
+		for ; l.Is(i, "("); i++ {
 			depth++
 		}
 		if l[i].Class != parser.TokenString {
@@ -220,15 +212,15 @@ func (l tokenList) constant(i int, isArgument bool) (value string, ok bool) {
 		}
 
 		b.WriteString(l[i].Text)
-		for i = l.afterCasts(i + 1); depth > 0 && l.is(i, ")"); i = l.afterCasts(i + 1) {
+		for i = afterCasts(l, i+1); depth > 0 && l.Is(i, ")"); i = afterCasts(l, i+1) {
 			depth--
 		}
 
 		switch {
 		case depth == 0 && !isArgument:
 			return b.String(), true
-		case !l.is(i, "||"):
-			return b.String(), depth == 0 && l.is(i, ",", ")", "]")
+		case !l.Is(i, "||"):
+			return b.String(), depth == 0 && l.Is(i, ",", ")", "]")
 		}
 
 		i++
@@ -236,10 +228,10 @@ func (l tokenList) constant(i int, isArgument bool) (value string, ok bool) {
 }
 
 // afterCasts returns the index of the token that follows the casts at i, if there are any.
-func (l tokenList) afterCasts(i int) int {
-	for l.is(i, "::", ".") && i+2 < len(l) {
+func afterCasts(l parser.Tokens, i int) int {
+	for l.Is(i, "::", ".") && i+2 < len(l) {
 		i += 2
-		if l.is(i, "varying") {
+		if l.Is(i, "varying") {
 			i++
 		}
 	}

@@ -43,6 +43,12 @@ func (m *tableMaker) like(l *parser.TableLike) ([]parser.Constraint, error) {
 	}
 
 	m.likes = append(m.likes, likeness{t, l.Options})
+	m.s.copied = append(m.s.copied, t)
+	m.s.Database().IndexesOf(t.OID, func(i *engine.Index) bool {
+		m.s.copied = append(m.s.copied, i)
+		return true
+	})
+
 	for i := range t.Columns {
 		if !t.Columns[i].Dropped {
 			if err := m.likeColumn(t, int16(i+1), l.Options); err != nil {

@@ -2,7 +2,10 @@ package dumprules_test
 
 import "testing"
 
-const skipping = "\nSET seqd.skip_unsupported = on\n"
+const (
+	skipping = "\nSET seqd.skip_unsupported = on\n"
+	leave    = "\nRESET check_function_bodies; SET seqd.skip_unsupported = off\n"
+)
 
 // Each definition is stored exactly as earlier releases stored it.
 var goPatterns = map[string]struct{ define, use string }{
@@ -10,6 +13,9 @@ var goPatterns = map[string]struct{ define, use string }{
 		`CREATE TABLE t (a text CHECK (a ~ '^\p{L}+\z'::text))`,
 		`INSERT INTO t VALUES ('é') => INSERT 0 1
 		INSERT INTO t VALUES ('1') => 23514
+		CREATE TABLE copy (LIKE t INCLUDING ALL) => CREATE TABLE
+		INSERT INTO copy VALUES ('1') => 23514
+		CREATE TABLE other (LIKE t INCLUDING ALL, CHECK (a ~ '\pN')) => 2201B
 		ALTER TABLE t RENAME a TO b; ALTER TABLE t ALTER b TYPE varchar(9), ADD c int => ALTER TABLE`,
 	},
 	"domain": {`CREATE DOMAIN d AS text CHECK (VALUE SIMILAR TO 'a{1,300}')`, `SELECT 'aa'::d => aa`},
@@ -28,6 +34,7 @@ var goPatterns = map[string]struct{ define, use string }{
 	"index": {
 		`CREATE UNIQUE INDEX ON u (regexp_replace(a, '\PL', '')) WHERE a ~ '[\w-.]'`,
 		`INSERT INTO u VALUES ('a1'), ('a2') => 23505
+		CREATE TABLE copy (LIKE u INCLUDING ALL) => CREATE TABLE
 		ALTER TABLE u RENAME a TO b; ALTER TABLE u ALTER b TYPE varchar(9); REINDEX TABLE u => REINDEX`,
 	},
 	"view": {
@@ -59,7 +66,6 @@ func TestGoPatternsLoadOnlyWithSkipping(t *testing.T) {
 		CREATE TABLE u (a text)
 		CREATE FUNCTION discard_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'
 	`
-	const leave = "\nRESET check_function_bodies; SET seqd.skip_unsupported = off\n"
 	for name, c := range goPatterns {
 		t.Run(name, func(t *testing.T) {
 			runScript(t, setup+leave+c.define+" => 2201B\n"+

@@ -15,6 +15,9 @@ func init() {
 			return pgtypes.NewBool(invalid == nil), err
 		},
 		"pg_input_error_info": inputErrorInfo,
+		"texttoxml": func(s Session, _ *Call, a []Value) (Value, error) {
+			return s.Style().ParseText(pgtypes.XML, a[0].Text())
+		},
 	})
 }
 

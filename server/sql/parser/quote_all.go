@@ -1,14 +1,10 @@
 package parser
 
 import (
-	"slices"
 	"strings"
 
 	"seqd/server/sql/meter"
 )
-
-// tokenBytes is the approximate size of a Token.
-const tokenBytes = 40
 
 // QuoteAll returns SQL text that seqd has printed as it appears with quote_all_identifiers. The catalog stores
 // expressions as text, so the quotes are added afterward, and the setting cannot affect what is stored.
@@ -16,9 +12,9 @@ const tokenBytes = 40
 // Printed SQL has its keywords in upper case, with few exceptions. A word is therefore an identifier if QuoteIdent
 // would have left it unquoted, unless isSyntax recognizes it. Names in a constant such as 's'::regclass get quotes too.
 func QuoteAll(m *meter.Meter, text string) (string, error) {
-	var tokens tokenList
+	var tokens Tokens
 	err := Scan(m, text, Strings{}, func(t Token) error {
-		m.Grow(tokenBytes)
+		m.Grow(TokenSize)
 		tokens = append(tokens, t)
 		return nil
 	})
@@ -56,55 +52,47 @@ func QuoteAllInName(name string) string {
 	return name
 }
 
-type tokenList []Token
-
-// is reports whether the token at i exists, and is one of the given unquoted words or symbols.
-func (l tokenList) is(i int, texts ...string) bool {
-	return i >= 0 && i < len(l) && (l[i].Class == TokenWord || l[i].Class == TokenOther) &&
-		slices.Contains(texts, l[i].Text)
-}
-
 // namesObject reports whether the string at i is cast to a reg… type.
-func (l tokenList) namesObject(i int) bool {
-	return l.is(i+1, "::") && !l.is(i+3, "[", ".") &&
-		l.is(i+2, "regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole", "regoper",
+func (l Tokens) namesObject(i int) bool {
+	return l.Is(i+1, "::") && !l.Is(i+3, "[", ".") &&
+		l.Is(i+2, "regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole", "regoper",
 			"regoperator", "regconfig", "regdictionary", "regcollation")
 }
 
 // isSyntax reports whether the word at i, which could be an identifier, is a keyword in its context. That happens in
 // the names of types, and in the expressions that are shown as they were written.
-func (l tokenList) isSyntax(i int) bool {
-	if l.is(i-1, "is") || (l.is(i-2, "is") && l.is(i-1, "not")) {
+func (l Tokens) isSyntax(i int) bool {
+	if l.Is(i-1, "is") || (l.Is(i-2, "is") && l.Is(i-1, "not")) {
 		return true
 	}
 
 	switch l[i].Text {
 	case "double":
-		return l.is(i+1, "precision")
+		return l.Is(i+1, "precision")
 	case "varying":
-		return l.is(i-1, "character", "char", "nchar", "bit")
+		return l.Is(i-1, "character", "char", "nchar", "bit")
 	case "at", "without":
-		return l.is(i+1, "time") && l.is(i+2, "zone")
+		return l.Is(i+1, "time") && l.Is(i+2, "zone")
 	case "zone":
-		return l.is(i-1, "time")
+		return l.Is(i-1, "time")
 	case "year", "month", "day", "hour", "minute", "second":
-		return l.is(i-1, "interval", "to") || (l.is(i-2, "interval") && l[i-1].Class == TokenString)
+		return l.Is(i-1, "interval", "to") || (l.Is(i-2, "interval") && l[i-1].Class == TokenString)
 	case "operator":
-		return l.is(i+1, "(")
+		return l.Is(i+1, "(")
 	case "escape":
 		return i > 0 && l.endsOperand(i-1)
 	case "normalized":
-		return l.is(i-1, "nfc", "nfd", "nfkc", "nfkd")
+		return l.Is(i-1, "nfc", "nfd", "nfkc", "nfkd")
 	case "nfc", "nfd", "nfkc", "nfkd":
-		return l.is(i-1, ",") && l.is(i+1, ")")
+		return l.Is(i-1, ",") && l.Is(i+1, ")")
 	}
 
 	return false
 }
 
 // endsOperand reports whether the token at i can be the end of a string expression.
-func (l tokenList) endsOperand(i int) bool {
+func (l Tokens) endsOperand(i int) bool {
 	t := l[i]
-	return t.Class == TokenString || t.Class == TokenQuotedWord || l.is(i, ")", "]") ||
+	return t.Class == TokenString || t.Class == TokenQuotedWord || l.Is(i, ")", "]") ||
 		(t.Class == TokenWord && QuoteIdent(t.Text) == t.Text)
 }

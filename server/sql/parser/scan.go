@@ -1,6 +1,10 @@
 package parser
 
-import "seqd/server/sql/meter"
+import (
+	"slices"
+
+	"seqd/server/sql/meter"
+)
 
 // TokenClass is the lexical class of a Token.
 type TokenClass byte
@@ -22,6 +26,18 @@ type Token struct {
 	Text       string
 	Start, End int // Byte offsets in the source text.
 	Class      TokenClass
+}
+
+// TokenSize is the approximate memory of a Token in a growing list, in bytes.
+const TokenSize = 100
+
+// Tokens is the result of scanning a text.
+type Tokens []Token
+
+// Is reports whether the token at i exists, and is one of the given unquoted words or symbols.
+func (l Tokens) Is(i int, texts ...string) bool {
+	return i >= 0 && i < len(l) && (l[i].Class == TokenWord || l[i].Class == TokenOther) &&
+		slices.Contains(texts, l[i].Text)
 }
 
 // Scan splits text into tokens, for languages that embed SQL. It passes each token to yield. Unless there is an

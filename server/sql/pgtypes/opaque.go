@@ -34,7 +34,7 @@ func (st *Style) parseOpaque(m *meter.Meter, typ OID, s string) (v Value, err er
 		return parseHstore(m, s)
 	case st.Verbatim:
 	case typ == XML:
-		err = CheckXML(m, s)
+		err = checkXML(m, s)
 	case typ == tsvector:
 		s, err = normalizeTSVector(m, s)
 	case isGeometric(typ):
@@ -61,6 +61,16 @@ func (st *Style) parseOpaque(m *meter.Meter, typ OID, s string) (v Value, err er
 	}
 
 	return NewText(s), nil
+}
+
+// HasOtherSpellings reports whether parsing the text of a stored value, or of an array of them, can change the value,
+// because Style.Verbatim has kept it from being normalized.
+func HasOtherSpellings(typ OID) bool {
+	switch typ = OpaqueIn(typ); typ {
+	case tsvector, tsquery, jsonpath, macaddr, macaddr8, Money:
+		return true
+	}
+	return isGeometric(typ)
 }
 
 // ErrOpaqueInput is the cause of the error for a text that only Style.Verbatim accepts.

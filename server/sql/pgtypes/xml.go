@@ -108,8 +108,8 @@ func (r meteredReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// CheckXML returns an error unless s is well-formed XML content. It may panic as the Meter does.
-func CheckXML(m *meter.Meter, s string) error {
+// checkXML returns an error unless s is well-formed XML content. It may panic as the Meter does.
+func checkXML(m *meter.Meter, s string) error {
 	invalid := sqlstate.New("2200N", "invalid XML content")
 	unsupported := func() error {
 		return unsupportedInput(XML, s,

@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -238,6 +239,7 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 
 	k.bindToIndex(a.s.Database(), a.userCalls[calls:])
 	k.styled = k.functions == nil && (slices.ContainsFunc(k.exprs, usesStyle) || (k.where != nil && usesStyle(k.where)))
+	k.opaque = i.Unique && k.functions == nil && k.usesOpaque()
 
 	// Writes compute the keys of unique indexes, and reject a row for which that fails.
 	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || (k.where != nil && mayFail(k.where)))
@@ -249,7 +251,7 @@ func (g *guard) check(f *frame) error {
 	if err := g.compute(f, func(int) bool { return true }); err != nil {
 		return err
 	}
-	return g.satisfied(f)
+	return g.satisfied(f, nil)
 }
 
 // checkUpdate is like check, for an update of the row old with the assignments set. A generated column keeps its value
@@ -264,11 +266,12 @@ func (g *guard) checkUpdate(f *frame, set []assignment, old []value) error {
 		return err
 	}
 
-	return g.satisfied(f)
+	return g.satisfied(f, old)
 }
 
-// satisfied returns an error if the row in f violates a NOT NULL or CHECK constraint (ExecConstraints).
-func (g *guard) satisfied(f *frame) error {
+// satisfied returns an error if the row in f violates a NOT NULL or CHECK constraint (ExecConstraints). old is the
+// version that the row replaces, or nil.
+func (g *guard) satisfied(f *frame, old []value) error {
 	t := g.rel.t
 	for i, c := range g.rel.columns {
 		if f.row[i].IsNull() && t.Columns[c.Attnum-1].NotNull {
@@ -284,6 +287,9 @@ func (g *guard) satisfied(f *frame) error {
 
 	for _, c := range g.checks {
 		v, err := c.e.eval(f)
+		if old != nil && errors.Is(err, pgtypes.ErrOpaqueInput) && !readsColumn(g.rel, c.e, g.rel.changed(old, f.row)) {
+			continue // The stored row has text that a cast rejects (see pgtypes.Style.Verbatim).
+		}
 		if err == nil && !v.IsNull() && !v.Bool() {
 			violation := sqlstate.Errorf(sqlstate.CheckViolation,
 				"new row for relation \"%s\" violates check constraint \"%s\"", t.Name, c.name)

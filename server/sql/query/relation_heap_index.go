@@ -26,6 +26,8 @@ type indexKey struct {
 	mayFail bool
 	// styled is set if a built-in function in the key could depend on settings such as extra_float_digits.
 	styled bool
+	// opaque is set if the index is unique, and its expressions use an opaque type (see relation_heap_opaque.go).
+	opaque bool
 	// functions lists the user-defined functions that the key calls. If there are any, database is their database.
 	functions []*engine.Function
 	database  engine.OID
@@ -84,11 +86,25 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 
 // evaluate appends the values of the key of the row in f to values. out is true if the predicate excludes the row.
 func (k *indexKey) evaluate(f *frame, values []value) (_ []value, out bool, err error) {
-	if k.styled {
-		defer func(own Session) { f.Session = own }(f.Session)
-		f.Session = portableSession{f.Session}
+	switch {
+	case k.opaque:
+		return k.evaluateOpaque(f, values)
+	case k.styled:
+		return k.evaluateIn(portableSession{f.Session}, f, values)
 	}
 
+	return k.compute(f, values)
+}
+
+// evaluateIn is compute with the settings of s.
+func (k *indexKey) evaluateIn(s Session, f *frame, values []value) (_ []value, out bool, err error) {
+	defer func(own Session) { f.Session = own }(f.Session)
+	f.Session = s
+	return k.compute(f, values)
+}
+
+// compute is evaluate for the row and the settings as they are.
+func (k *indexKey) compute(f *frame, values []value) (_ []value, out bool, err error) {
 	if k.where != nil {
 		if v, err := k.where.eval(f); err != nil || !v.Bool() {
 			return nil, true, err
@@ -252,19 +268,27 @@ type computedKeys struct {
 	f *frame
 }
 
-func (x computedKeys) add(row engine.Row) error {
-	key, err := x.key.computed(x.f, row)
-	if key != nil {
-		x.insert(entryOf(key, row.Number))
-	}
-	return err
-}
+func (x computedKeys) add(row engine.Row) error { return x.eachEntry(row, x.insert) }
 
 func (x computedKeys) remove(row engine.Row, inherited bool) error {
+	return x.eachEntry(row, func(entry string) { x.delete(entry, inherited) })
+}
+
+// eachEntry visits the entries of a row: one for its key, and one if queries cannot find the row by that key.
+func (x computedKeys) eachEntry(row engine.Row, visit func(entry string)) error {
 	key, err := x.key.computed(x.f, row)
-	if key != nil {
-		x.delete(entryOf(key, row.Number), inherited)
+	if err != nil {
+		return err
 	}
+	if key != nil {
+		visit(entryOf(key, row.Number))
+	}
+
+	normal, err := x.key.normalized(x.f)
+	if normal != nil {
+		visit(entryOf([]byte(tagFailed), row.Number))
+	}
+
 	return err
 }
 
@@ -320,7 +344,7 @@ func dependsOnLoad(err error) bool {
 }
 
 // incomplete reports whether the key of some row could not be computed, for example because of a division by zero,
-// or was too long. Queries must then scan the table.
+// or was too long or had to be normalized. Queries must then scan the table.
 func (t *tableIndex) incomplete() bool {
 	last, _ := t.tree.Max()
 	return last >= tagFailed

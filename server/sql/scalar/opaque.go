@@ -2,16 +2,11 @@ package scalar
 
 import (
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/meter"
 	"seqd/server/sql/pgtypes"
 )
 
 // These casts produce values of opaque types, which are stored as text (see pgtypes.IsOpaque).
 func init() {
-	addMetered(map[string]MeteredFunc{
-		"texttoxml": func(m *meter.Meter, a []Value) (Value, error) { return a[0], pgtypes.CheckXML(m, a[0].Text()) },
-	})
-
 	add(map[string]Func{
 		"int4_cash":    moneyFrom(pgtypes.Int4),
 		"int8_cash":    moneyFrom(pgtypes.Int8),
