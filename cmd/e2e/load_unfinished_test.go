@@ -34,6 +34,8 @@ func TestFailedLoad(t *testing.T) {
 	file := func(name string) string { return filepath.Join(dir, name) }
 	for name, args := range map[string][]string{
 		"owned": nil, "plain": {"--no-owner"}, "schema": {"--no-owner", "--schema-only"}, "custom": {"-Fc"},
+		"clean":     {"--no-owner", "--schema-only", "--clean"},
+		"if-exists": {"--no-owner", "--schema-only", "--clean", "--if-exists"},
 	} {
 		clientRun(t, pg, dump, append(args, "-f", file(name), "postgres")...)
 	}
@@ -52,6 +54,8 @@ func TestFailedLoad(t *testing.T) {
 		{"restore", "", restore, archive("1"), skipHint, positionNotLoaded},
 		{"jobs", "", restore, archive("2"), skipHint, ""}, // The other job may or may not have set the position.
 		{"schema", "", psql, script("schema"), "", "[[1]]"},
+		{"clean", "", psql, script("clean"), "--if-exists", "does not exist"},
+		{"if_exists", "", psql, script("if-exists"), "", "[[1]]"},
 		{"skipped", skipping, psql, script("owned"), "", "[[501]]"},
 		{"skipped_jobs", skipping, restore, archive("2"), "", "[[501]]"},
 	}

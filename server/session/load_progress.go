@@ -1,6 +1,8 @@
 package session
 
 import (
+	"cmp"
+
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/partial"
@@ -13,10 +15,11 @@ import (
 
 // loadProgress describes the current dump of a session.
 type loadProgress struct {
-	begun  bool // Markers may name this session as their Loader.
-	over   bool // The session has gone on to other work.
-	failed bool
-	copies int // Number of COPY statements so far.
+	begun   bool // Markers may name this session as their Loader.
+	over    bool // The session has gone on to other work.
+	failed  bool
+	copies  int               // Number of COPY statements so far.
+	section dumprules.Section // The section of the last statement that shows one.
 	// separate is set once the dump has begun a schema of its own, or has found one of its objects or its first rows in
 	// place. It is then not the missing part of an earlier session's load.
 	separate bool
@@ -39,6 +42,7 @@ func (s *state) reachStage(stage partial.Stage) {
 	l := s.loadState()
 	s.partialTables().Reached(partial.Progress{
 		Stage:     stage,
+		Filled:    l.dump.FilledTables(),
 		Loader:    s.session.loaderID(),
 		Role:      s.identity.CurrentRole().OID,
 		Created:   l.dump.CreatedObjects(),
@@ -76,18 +80,30 @@ func (x ddlSession) SequenceCreated(seq engine.OID) error {
 
 // noteDumpStatement is called with each statement that is planned in dump mode.
 func (s *state) noteDumpStatement(stmt parser.Statement) {
-	switch stmt.(type) {
-	case *parser.CreateTableStmt, *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateExtensionStmt,
-		*parser.CreateFunctionStmt, *parser.CreateDomainStmt:
-		s.loadState().progress.separate = true
-	case *parser.CopyStmt:
-		s.loadState().progress.copies++
-	default:
-		if !dumprules.OccursInDump(stmt) {
-			s.endLoad(partial.Finished)
-			s.loadState().progress.over = true
-		}
+	progress := &s.loadState().progress
+	if !dumprules.OccursInDump(stmt) {
+		s.endLoad(partial.Finished)
+		progress.over = true
+		return
 	}
+
+	progress.section = cmp.Or(dumprules.SectionOf(stmt), progress.section)
+	progress.separate = progress.separate || progress.section == dumprules.PreData
+	if _, ok := stmt.(*parser.CopyStmt); ok {
+		progress.copies++
+	}
+}
+
+// closingStage returns the stage of a load whose session closes. requested is true if the client has asked for that.
+func (p loadProgress) closingStage(requested bool) partial.Stage {
+	switch {
+	case requested && p.section == dumprules.Data:
+		return partial.Stopped
+	case requested, p.separate && p.section == dumprules.PostData: // No position can follow.
+		return partial.Finished
+	}
+
+	return partial.Interrupted
 }
 
 // failLoad is called with each error that the client receives. The client may stop there, so the sequences are suspended

@@ -152,6 +152,9 @@ func copyRows(
 	if err == nil {
 		err = load.Finish()
 	}
+	if err == nil && n > 0 && dumprules.SectionOf(c) == dumprules.Data {
+		r.NoteRows(src.oid)
+	}
 
 	return uint64(n), l.keys.Explain(err)
 }

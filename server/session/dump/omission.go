@@ -77,11 +77,15 @@ func (r *Restore) maySkip(err error) bool {
 
 // Explain is called with each error in dump mode. It adds a hint if seqd.skip_unsupported would have avoided it.
 func (st *State) Explain(e *sqlstate.Error) *sqlstate.Error {
-	refused := st.refused
-	st.refused = ""
-	if (refused != "" && e.Message == refused) || errors.Is(e, pgtypes.ErrOpaqueInput) {
+	refused, cleans := st.refused != "" && e.Message == st.refused, st.cleans
+	st.refused, st.cleans = "", false
+	switch {
+	case refused && cleans && strings.HasSuffix(e.Message, " does not exist"):
+		return dumprules.WithCleanHint(e)
+	case refused, errors.Is(e, pgtypes.ErrOpaqueInput):
 		return dumprules.WithSkipHint(e)
 	}
+
 	return e
 }
 

@@ -2,6 +2,7 @@ package partial
 
 import (
 	"context"
+	"slices"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -11,7 +12,7 @@ import (
 //
 // A load can span several sessions: pg_restore --jobs closes the one that has created the schema, and a schema and its
 // data can be separate dumps. A session therefore also answers for the sequences that earlier ones have left
-// unpositioned, but only until the database is in service, which is when a client has used one of them.
+// unpositioned. It takes them over unless the database is in service, which is when a client has used one of them.
 //
 // Invariant: only a sequence that has not returned a value is suspended, so no session has values to discard. The
 // position of an offline sequence does not show that, so such a sequence is suspended only for its own load.
@@ -25,6 +26,7 @@ const (
 	Finished                     // It has ended without an error, and suspends nothing.
 	Failed                       // It has had an error, and may or may not continue.
 	Interrupted                  // Its session has ended without the client's request.
+	Stopped                      // The client has closed the session after a table's rows, as it does if the dump is cut off there.
 )
 
 // Progress describes a load that has reached a Stage.
@@ -36,6 +38,7 @@ type Progress struct {
 	// for a schema that another session has loaded.
 	Created   map[engine.OID]bool
 	Continues bool
+	Filled    map[engine.OID]bool // The tables that the session has created, and into which it has copied rows.
 }
 
 // Reached records the progress of a load.
@@ -90,6 +93,15 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 			waiting = append(waiting, seq)
 			// A running load may have set the position, and not yet removed the marker.
 			inService = inService || (u == engine.Unpositioned{} && seq.Offline() == 0 && called(seq))
+		}
+	}
+
+	// A complete dump can also end after rows, but it has then set the position of each sequence that numbers them.
+	if p.Stage == Stopped {
+		p.Stage = Finished
+		lacksPosition := func(seq *engine.Sequence) bool { return p.Filled[seq.OwnedBy.Table] && !called(seq) }
+		if slices.ContainsFunc(waiting, lacksPosition) {
+			p.Stage = Interrupted
 		}
 	}
 

@@ -28,8 +28,8 @@ type Backend interface {
 
 // Store commits the changes that n has recorded, and empties n. It marks the tables that lack rows or row security,
 // suspends the keys that may be incomplete, updates the markers of unpositioned sequences, and removes
-// engine.SecretSuppliedMarker where a dump's label was rejected. owner is the process ID of the calling session, so that
-// the commit does not wait for that session's own locks.
+// engine.SecretSuppliedMarker where a dump's label was rejected. owner is the process ID of the calling session, so
+// that the commit does not wait for that session's own locks.
 //
 // A session must call Store after each transaction, whether it has committed or rolled back, because rejected rows are
 // missing in either case.
@@ -49,7 +49,8 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warnings []
 	defer cancel()
 
 	if slices.ContainsFunc(taken.progress, func(p Progress) bool { return p.Stage != Finished }) {
-		_ = b.CatchUp(ctx) // Other sessions of the load may have used other nodes. Without a leader, the commit fails too.
+		// Other sessions of the load may have used other nodes. Without a leader, the commit fails too.
+		_ = b.CatchUp(ctx)
 	}
 
 	// Retry a conflict until the timeout, because any number of sessions can be marking the same objects.

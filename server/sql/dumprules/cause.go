@@ -250,9 +250,7 @@ func (c Causes) Statement(stmt parser.Statement, err error) bool {
 func subjects(stmt parser.Statement) []parser.RangeVar {
 	switch stmt := stmt.(type) {
 	case *parser.AlterTableStmt:
-		if stmt.Object == parser.ObjectTable && slices.ContainsFunc(stmt.Commands, func(c parser.AlterTableCmd) bool {
-			return c.Kind != parser.AlterDropConstraint && c.Kind != parser.AlterDropDefault
-		}) {
+		if stmt.Object == parser.ObjectTable && !IsCleanup(stmt) {
 			return []parser.RangeVar{stmt.Name}
 		}
 	case *parser.CreateIndexStmt:

@@ -1,11 +1,14 @@
 package dumprules_test
 
 import (
+	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/server/session/sessiontest"
@@ -33,6 +36,8 @@ func runScript(t *testing.T, script string) {
 const (
 	// reconnect separates the sessions of a script.
 	reconnect = "\n\\connect\n"
+	// loseConnection ends a session without the client's request. It must precede reconnect.
+	loseConnection = "\n\\lose"
 	// pgDump makes a session look like the output of pg_dump.
 	pgDump = "SET standard_conforming_strings = on; SET check_function_bodies = false; SET client_min_messages = warning\n"
 	// skipExtension gives a session a reason to miss types and functions.
@@ -47,7 +52,8 @@ func runSession(t *testing.T, addr, script string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close(t.Context())
+	script, lost := strings.CutSuffix(script, loseConnection)
+	defer closeSession(t, conn, lost)
 
 	for line := range strings.Lines("SET check_function_bodies = off\n" + strings.TrimSpace(script)) {
 		sql, want, expected := strings.CutLast(strings.TrimSpace(line), " => ")
@@ -62,6 +68,27 @@ func runSession(t *testing.T, addr, script string) {
 		if (expected && got != want) || (!expected && err != nil) {
 			t.Errorf("%s: got %q (error: %v), want %q", sql, got, err, want)
 		}
+	}
+}
+
+// closeSession closes a session, and waits until the server has done so too.
+func closeSession(t *testing.T, conn *pgconn.PgConn, lost bool) {
+	socket := conn.Conn().(*net.TCPConn)
+	defer socket.Close()
+
+	var err error
+	if !lost {
+		conn.Frontend().Send(&pgproto3.Terminate{})
+		err = conn.Frontend().Flush()
+	}
+	if err == nil {
+		err = socket.CloseWrite()
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, socket)
+	}
+	if err != nil && !conn.IsClosed() {
+		t.Error(err)
 	}
 }
 

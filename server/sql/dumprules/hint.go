@@ -27,3 +27,10 @@ func WithSkipHint(err error) *sqlstate.Error {
 
 	return &e
 }
+
+// WithCleanHint returns a copy of the error for dropping a missing object. Its hint says how to avoid it.
+func WithCleanHint(err error) *sqlstate.Error {
+	e := *sqlstate.From(err)
+	e.Hint = "If you use --clean, also pass --if-exists to pg_dump or pg_restore."
+	return &e
+}

@@ -32,6 +32,52 @@ func OccursInDump(stmt parser.Statement) bool {
 	return true
 }
 
+// Section is a part of pg_dump's output. The positions of sequences are at the end of Data.
+type Section byte
+
+// The sections, in the order of a dump.
+const (
+	PreData Section = iota + 1
+	Data
+	PostData
+)
+
+// SectionOf returns the section to which a statement belongs, or 0 if it does not show that.
+func SectionOf(stmt parser.Statement) Section {
+	switch stmt := stmt.(type) {
+	case *parser.CreateTableStmt, *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateExtensionStmt,
+		*parser.CreateFunctionStmt, *parser.CreateDomainStmt:
+		return PreData
+	case *parser.CopyStmt:
+		if stmt.From && stmt.Options == nil {
+			return Data
+		}
+	case *parser.CreateIndexStmt, *parser.CreateTriggerStmt:
+		return PostData
+	case *parser.AlterTableStmt:
+		addsConstraint := func(c parser.AlterTableCmd) bool { return c.Kind == parser.AlterAddConstraint }
+		if slices.ContainsFunc(stmt.Commands, addsConstraint) {
+			return PostData
+		}
+	}
+
+	return 0
+}
+
+// IsCleanup reports whether a statement can be one of those with which pg_dump --clean begins.
+func IsCleanup(stmt parser.Statement) bool {
+	switch stmt := stmt.(type) {
+	case *parser.DropStmt, *parser.DropFunctionStmt, *parser.DropOtherStmt:
+		return true
+	case *parser.AlterTableStmt:
+		return !slices.ContainsFunc(stmt.Commands, func(c parser.AlterTableCmd) bool {
+			return c.Kind != parser.AlterDropConstraint && c.Kind != parser.AlterDropDefault
+		})
+	}
+
+	return false
+}
+
 // IsRepetition reports whether an error of a dump says that an object or a row is already there.
 func IsRepetition(err error) bool {
 	return slices.Contains([]sqlstate.Code{

@@ -100,6 +100,29 @@ func TestLoadInSeveralSessions(t *testing.T) {
 	}
 }
 
+// TestLoadsThatEndWithoutError covers dumps that are cut off, and the complete ones that resemble them.
+func TestLoadsThatEndWithoutError(t *testing.T) {
+	const (
+		tables = header + "CREATE SEQUENCE s\nCREATE TABLE t (id serial)\nCREATE TABLE log (a int)\n"
+		rows   = "COPY t (id) FROM stdin <= 1\n"
+		key    = "ALTER TABLE ONLY t ADD CONSTRAINT k PRIMARY KEY (id)"
+	)
+	for name, c := range map[string]struct{ load, want string }{
+		"cut off after rows":        {rows, "s,t_id_seq"},
+		"cut off after other rows":  {rows + "COPY log FROM stdin <= 1", "s,t_id_seq"},
+		"cut off among positions":   {rows + "SELECT pg_catalog.setval('s', 5, true)", "t_id_seq"},
+		"one position is excluded":  {rows + "SELECT pg_catalog.setval('t_id_seq', 1, true)", "none"},
+		"positions are excluded":    {rows + key, "none"},
+		"rows without IDs":          {"COPY log FROM stdin <= 1", "none"},
+		"rows from a CSV file":      {"COPY t FROM stdin (FORMAT csv) <= 100", "none"},
+		"lost in the schema":        {loseConnection, "s,t_id_seq"},
+		"lost after rows":           {key + "\n" + rows + loseConnection, "s,t_id_seq"},
+		"lost after a whole schema": {key + loseConnection, "none"},
+	} {
+		t.Run(name, func(t *testing.T) { runScript(t, tables+c.load+client+suspended+" => "+c.want) })
+	}
+}
+
 func TestOtherErrorsSuspendNothing(t *testing.T) {
 	const create = "CREATE SEQUENCE s\n"
 	for name, script := range map[string]string{
