@@ -26,7 +26,7 @@ const (
 	Finished                     // It has ended without an error, and suspends nothing.
 	Failed                       // It has had an error, and may or may not continue.
 	Interrupted                  // Its session has ended without the client's request.
-	Stopped                      // The client has closed the session after a table's rows, as it does if the dump is cut off there.
+	Stopped                      // The client has closed its session after rows, so the dump may be cut off.
 )
 
 // Progress describes a load that has reached a Stage.

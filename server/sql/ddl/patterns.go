@@ -198,8 +198,8 @@ func patternArguments(l parser.Tokens, b bracket) []int {
 	return b.starts[1:2]
 }
 
-// stringConstant returns the value of the operand or argument that begins at i, if it consists of string constants with casts
-// and concatenation.
+// stringConstant returns the value of the operand or argument that begins at i, if it consists of string constants
+// with casts and concatenation.
 func stringConstant(l parser.Tokens, i int, isArgument bool) (value string, ok bool) {
 	var b strings.Builder
 	depth := 0
