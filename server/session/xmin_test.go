@@ -13,6 +13,7 @@ func TestXminIsNoTransactionID(t *testing.T) {
 
 	// A dump can have such a view.
 	c.exec("CREATE VIEW v AS SELECT id, age(xmin) FROM t ORDER BY xmin::text")
+	c.exec("CREATE VIEW versions AS SELECT xmin::text::bigint AS version FROM t")
 	c.exec("SELECT pg_get_viewdef('v'); ALTER TABLE t RENAME id TO n")
 
 	for sql := range strings.Lines(`TABLE v
@@ -46,6 +47,37 @@ func TestXminIsNoTransactionID(t *testing.T) {
 		SELECT age(xmin) FROM t
 		SELECT txid_status(#) FROM t
 		SELECT pg_visible_in_snapshot(xmin::text::xid8, '1:2:') FROM t
+		SELECT # FROM t UNION SELECT 5 ORDER BY 1
+		SELECT 5 AS x UNION ALL SELECT # FROM t UNION ALL SELECT 6 ORDER BY x
+		SELECT 5 INTERSECT SELECT # FROM t ORDER BY 1
+		SELECT # FROM t EXCEPT SELECT 5 ORDER BY 1
+		SELECT FROM t WHERE (xmin::text || '')::bigint > 5
+		SELECT FROM t WHERE ('0' || xmin)::bigint > 5
+		SELECT FROM t WHERE concat(xmin)::bigint > 5
+		SELECT FROM t WHERE format('%s', xmin)::bigint > 5
+		SELECT FROM t WHERE to_number(xmin::text, '9999999999') > 5
+		SELECT FROM t WHERE to_jsonb(#)::bigint > 5
+		SELECT FROM t WHERE (ARRAY[#])[1] > 5
+		SELECT FROM t WHERE (ROW(n, #)).f2 > 5
+		SELECT FROM t ORDER BY lpad(xmin::text, 10, '0') || n
+		SELECT FROM t ORDER BY (#, n)
+		SELECT FROM t WHERE int8gt(#, 5)
+		SELECT FROM t WHERE text_le(xmin::text, '5')
+		SELECT text_larger(xmin::text, '5') FROM t
+		SELECT lag(#) OVER () > 5 FROM t
+		SELECT 5 > ALL (array_agg(#)) FROM t
+		SELECT FROM t WHERE int8eq(#, txid_current())
+		SELECT CASE xmin::text WHEN txid_current()::text THEN 1 END FROM t
+		SELECT CASE txid_current() WHEN # THEN 1 END FROM t
+		SELECT FROM t, txid_current() x WHERE # = x
+		SELECT FROM t WHERE # IN (SELECT txid_current())
+		WITH me AS (SELECT txid_current() % 4294967296 AS x) SELECT FROM t, me WHERE # = x
+		SELECT FROM (SELECT # AS x FROM t) s WHERE x > 5
+		SELECT FROM (SELECT # AS x FROM t) s FULL JOIN (SELECT 5 AS x) o USING (x) WHERE x > 5
+		SELECT FROM t, LATERAL (VALUES (1), (#)) s (x) WHERE x > 5
+		SELECT FROM t, unnest(ARRAY[#]) x WHERE x > 5
+		WITH s AS (UPDATE t SET n = 1 RETURNING # AS x) SELECT max(x) FROM s
+		SELECT FROM versions WHERE version > 5
 		DELETE FROM t WHERE age(xmin) > 5
 		INSERT INTO t VALUES (1) RETURNING # + 1
 		DO 'BEGIN PERFORM age(xmin) FROM t; END'`) {

@@ -129,7 +129,13 @@ func (s *scope) changingItem(c *parser.CommonTableExpr) error {
 	item.change = m
 	item.q = m.q
 	s.ctes = append(s.ctes, item)
-	return item.setColumns(columnsOf(m.q, 0))
+
+	cols := columnsOf(m.q, 0)
+	for i := range cols {
+		cols[i].from = m.q.provenance(m.from + i) // The targets of RETURNING follow those of the change.
+	}
+
+	return item.setColumns(cols)
 }
 
 // setColumns names the item's columns.

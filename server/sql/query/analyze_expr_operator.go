@@ -330,7 +330,7 @@ func (s *scope) operand(x parser.Expr) (*operand, error) {
 
 	if _, row := x.(*parser.RowExpr); !row && !isVolatile(e) && e.typ() != pgtypes.Unknown {
 		o.cell = &cellExpr{info: info{t: e.typ(), mod: e.typmod(), at: e.pos()}, slot: s.a.newCell()}
-		o.cell.xmin = isXmin(e)
+		o.cell.from = provenanceOf(e)
 		return o, nil
 	}
 

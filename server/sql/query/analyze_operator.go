@@ -241,7 +241,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 		return nil, err
 	}
 
-	cell := &cellExpr{info: typed(actual[1], right.pos()), slot: s.a.newCell(), xmin: isXmin(right)}
+	cell := &cellExpr{info: typed(actual[1], right.pos()), slot: s.a.newCell(), from: provenanceOf(right)}
 	c := &callExpr{
 		info: typed(pgtypes.Bool, at),
 		Call: function.Call{Fn: found.Func},

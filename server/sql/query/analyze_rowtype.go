@@ -270,6 +270,7 @@ func columnsOf(q *query, slot int) []relColumn {
 			slot:     slot + i,
 			tableOID: uint32(c.TableOID),
 			attnum:   c.Attnum,
+			from:     q.provenance(i),
 		}
 		if q.shapes != nil {
 			out[i].shape = q.shapes[i]

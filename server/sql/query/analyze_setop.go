@@ -71,12 +71,18 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			return err
 		}
 
+		from := q.left.provenance(i)
+		if stmt.Op != parser.SetOpExcept {
+			from |= q.right.provenance(i)
+		}
+
 		r.columns = append(r.columns, relColumn{
 			name:   q.left.cols[i].Name,
 			typ:    typ,
 			typmod: mod,
 			domain: domain,
 			slot:   base + i,
+			from:   from,
 		})
 		q.left.cols[i].Type = typ
 		q.right.cols[i].Type = typ

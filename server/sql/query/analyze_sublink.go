@@ -101,7 +101,7 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 	right := make([]expr, len(left))
 	for i, c := range e.q.cols {
 		cell := &cellExpr{info: info{t: c.Type, mod: c.Typmod, at: n.Pos}, slot: s.a.newCell()}
-		cell.xmin = e.q.returnsXmin(i)
+		cell.from = e.q.provenance(i)
 		e.cells = append(e.cells, cell)
 		right[i] = cell
 	}

@@ -256,6 +256,7 @@ func (s *scope) systemColumns(v Relation) ([]relColumn, int) {
 			slot:     base + i,
 			tableOID: uint32(v.OID()),
 			attnum:   c.Number,
+			from:     systemProvenance(engine.OID(v.OID()), c.Number),
 			hidden:   true,
 		})
 	}
