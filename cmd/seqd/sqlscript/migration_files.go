@@ -11,18 +11,30 @@ import (
 // directory, and the first submatches are equal.
 type nameStyle struct {
 	up, down *regexp.Regexp
-	// loose means that the name of the down file could mean something else, so it counts only beside the up file.
+	// loose means that the name of the down file could mean something else, as in 3_mark_servers_down.sql.
 	loose bool
 }
 
 var nameStyles = []nameStyle{
-	{up: sqlName(`(\d+)_.*\.(?i:up)`), down: sqlName(`(\d+)_.*\.(?i:down)`)},        // golang-migrate and sqlx
-	{up: sqlName(`(.*?)(?i:\.up)?`), down: sqlName(`(.*)\.(?i:down|rollback)`)},     // yoyo, and tools like the former
-	{up: sqlName(`()(?:up|migration)`), down: sqlName(`()down`)},                    // Diesel and Prisma
-	{up: sqlName(`(\d+)\.do(?:\..*)?`), down: sqlName(`(\d+)\.undo(?:\..*)?`)},      // Postgrator
-	{up: sqlName(`V(\d[\d._]*?)__.*`), down: sqlName(`U(\d[\d._]*?)__.*`)},          // Flyway
-	{up: sqlName(`(.*\d.*)[-_]up`), down: sqlName(`(.*\d.*)[-_]down`), loose: true}, // db-migrate
+	// golang-migrate and sqlx
+	{up: sqlName(`(\d+)_.*\.(?i:up)`), down: sqlName(`(\d+)_.*\.(?i:down)`)},
+	// yoyo, and tools like the former
+	{up: sqlName(`(.*?)(?i:\.up|\.do)?`), down: sqlName(`(.*)\.(?i:down|rollback|undo)`)},
+	// Diesel and Prisma
+	{up: sqlName(`()(?:up|migration)`), down: sqlName(`()down`)},
+	{up: postgratorUp, down: sqlName(`(\d+)\.undo(?:\..*)?`)},
+	{up: flywayUp, down: sqlName(`U(\d[\d._]*?)__.*`)},
+	// db-migrate, and scripts that are run by hand
+	{up: sqlName(`(.*\d.*?)(?i:[-_]up)?`), down: sqlName(`(.*\d.*)[-_](?i:down|rollback|undo)`), loose: true},
 }
+
+var (
+	postgratorUp = sqlName(`(\d+)\.do(?:\..*)?`)
+	flywayUp     = sqlName(`V(\d[\d._]*?)__.*`)
+	// markedUp matches the names that say that the file is an up half.
+	markedUp  = sqlName(`(?:.*\.(?i:up|do)|.*\d.*[-_](?i:up))`)
+	anyScript = sqlName(`[^.].*`)
+)
 
 func sqlName(stem string) *regexp.Regexp { return regexp.MustCompile(`^` + stem + `\.sql(?:\.gz)?$`) }
 
@@ -64,20 +76,42 @@ func PairedWith(files []string) func(path string) bool {
 
 // isDownFile reports whether the name of a script marks it as the down half of a migration.
 func isDownFile(path string) bool {
-	found := migrationsOf(path, down)
-	if found == nil {
+	if migrationsOf(path, down) == nil || postgratorUp.MatchString(filepath.Base(path)) {
 		return false
 	}
-	if slices.ContainsFunc(found, func(m migration) bool { return !nameStyles[m.style].loose }) {
+	return hasStrictDownName(path) || isLooseDownFile(path)
+}
+
+func hasStrictDownName(path string) bool {
+	return slices.ContainsFunc(migrationsOf(path, down), func(m migration) bool { return !nameStyles[m.style].loose })
+}
+
+// isLooseDownFile decides about a name that only a loose style takes for a down file. It is one if the directory
+// separates up files from down files, or has nothing but such names.
+func isLooseDownFile(path string) bool {
+	dir := filepath.Dir(path)
+	entries, _ := os.ReadDir(dir) // An unreadable directory gives no evidence.
+	var scripts []string
+	for _, e := range entries {
+		if anyScript.MatchString(e.Name()) {
+			scripts = append(scripts, filepath.Join(dir, e.Name()))
+		}
+	}
+
+	isPaired := PairedWith(scripts)
+	if isPaired(path) {
 		return true
 	}
 
-	dir := filepath.Dir(path)
-	entries, _ := os.ReadDir(dir) // An unreadable directory shows no up file.
-	var siblings []string
-	for _, e := range entries {
-		siblings = append(siblings, filepath.Join(dir, e.Name()))
+	isUp := flywayUp.MatchString(filepath.Base(path)) || slices.ContainsFunc(scripts, PairedWith([]string{path}))
+	if isUp || scripts == nil {
+		return false
 	}
 
-	return PairedWith(siblings)(path)
+	showsScheme := func(file string) bool {
+		return isPaired(file) || hasStrictDownName(file) || markedUp.MatchString(filepath.Base(file))
+	}
+	hasOtherName := func(file string) bool { return migrationsOf(file, down) == nil }
+
+	return slices.ContainsFunc(scripts, showsScheme) || !slices.ContainsFunc(scripts, hasOtherName)
 }

@@ -3,6 +3,7 @@ package sqlscript
 import (
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -98,13 +99,17 @@ func TestPairedFiles(t *testing.T) {
 		{"001.do.create.sql", "001.undo.drop.sql", true},
 		{"V1.2__create.sql", "U1.2__drop__old.sql", true},
 		{"1-users-up.sql", "1-users-down.sql", true},
+		{"1_a.sql", "1_a_down.sql", true},
+		{"1.sql", "1_rollback.sql", true},
+		{"1_a.sql", "1_a.undo.sql", true},
+		{"1_a.do.sql", "1_a.undo.sql", true},
 
 		{"1/up.sql", "2/down.sql", false},
 		{"1_users.up.sql", "2_users.down.sql", false},
 		{"1.down.sql", "1.down.sql", false},
 		{"V1__users.sql", "U1.2__users.sql", false},
 		{"vote_up.sql", "vote_down.sql", false},
-		{"1_scale.sql", "1_scale_down.sql", false},
+		{"1_scale.sql", "2_scale_down.sql", false},
 	} {
 		isPaired := PairedWith([]string{c.up, c.down})
 		if isPaired(c.down) != c.want || isPaired(c.up) {
@@ -131,12 +136,43 @@ func TestDownFiles(t *testing.T) {
 		"0001_users.up.sql":         false,
 		"V1.2__users.sql":           false,
 		"Users__1.sql":              false,
-		"0002_scale_down.sql":       false,
+		"1_a.undo.sql":              true,
 		"markdown.sql":              false,
 		"down.sql/up.sql":           false,
 	} {
 		if got := isDownFile(path); got != want {
 			t.Errorf("%s: got %t, want %t", path, got, want)
+		}
+	}
+}
+
+// TestAmbiguousDownFiles checks the first file of each directory.
+func TestAmbiguousDownFiles(t *testing.T) {
+	for files, want := range map[string]bool{
+		"1_a_down.sql":                              true,
+		"1_a_down.sql 2_b_down.sql README.md":       true,
+		"1_a_down.sql 1_a.sql":                      true,
+		"2_b_down.sql 1_a_up.sql":                   true,
+		"2_b_down.sql 1_a.up.sql":                   true,
+		"2_b_down.sql 1_a.sql 1_a_down.sql":         true,
+		"2_b_down.sql 1_a.sql 1_a.rollback.sql":     true,
+		"3_mark_servers_down.sql 1_a.sql":           false,
+		"2_drill-down.sql 1_setup.sql 3_b_down.sql": false,
+		"2_scale_down.sql 2_scale_down.undo.sql":    false,
+		"V2__scale_down.sql V1__a.sql U1__a.sql":    false,
+		"2.do.scale-down.sql 1.do.sql 1.undo.sql":   false,
+		"countdown.sql":                             false,
+	} {
+		dir := t.TempDir()
+		names := strings.Fields(files)
+		for _, name := range names {
+			if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if got := isDownFile(filepath.Join(dir, names[0])); got != want {
+			t.Errorf("%s: got %t, want %t", files, got, want)
 		}
 	}
 }
