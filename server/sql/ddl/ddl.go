@@ -33,10 +33,15 @@ func newExecutor(s Session) *executor { return &executor{Session: s, atStart: s.
 func Run(s Session, stmt parser.Statement) (string, error) {
 	x := newExecutor(s)
 	tag, err := x.runDDL(stmt)
-	if err == nil {
-		x.warnShuffledKeys()
+	if err != nil {
+		return tag, err
 	}
-	return tag, err
+	if err := x.checkStoredIDs(); err != nil {
+		return "", err
+	}
+
+	x.warnShuffledKeys()
+	return tag, nil
 }
 
 // Vacuum executes VACUUM or ANALYZE and returns its command tag.

@@ -234,7 +234,17 @@ func (s *executor) alterDomain(a *parser.AlterDomainStmt) (string, error) {
 		}
 	}
 
-	return tag, s.putDomain(next)
+	if err := s.putDomain(next); err != nil {
+		return "", err
+	}
+
+	if d.Default != t.Domain.Default {
+		for _, table := range s.tablesOver(t.OID) {
+			s.noteShuffledSequences(table)
+		}
+	}
+
+	return tag, nil
 }
 
 // putDomain stores a new or changed domain.
@@ -283,15 +293,9 @@ func (s *executor) alterDomainConstraint(t *engine.Type, a *parser.AlterDomainSt
 	return nil, nil
 }
 
-// checkDomain returns an error if a table has a value of the domain t that violates the constraints in asks.
-func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
-	asks.Type = t.Domain.Type
-	asks.Typmod = t.Domain.Typmod
-	only := &engine.Type{OID: t.OID, Domain: asks}
-	uses := func(c engine.Column) bool { return !c.Dropped && s.isOver(c.Domain, t.OID) }
-	var tables []engine.OID // no table can start to use the domain while it is locked
-
-	domains := []engine.OID{t.OID}
+// tablesOver returns the tables that have a column of a domain, or of a domain over it.
+func (s *executor) tablesOver(domain engine.OID) []*engine.Table {
+	domains := []engine.OID{domain}
 	for i := 0; i < len(domains); i++ {
 		for _, over := range s.Database().DomainsUsing(domains[i]) {
 			if engine.DefinedType(over.Domain.Over) == domains[i] {
@@ -300,18 +304,30 @@ func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
 		}
 	}
 
+	var tables []*engine.Table
+	uses := func(c engine.Column) bool { return !c.Dropped && s.isOver(c.Domain, domain) }
 	for _, table := range s.Database().TablesUsing(domains...) {
 		if table.View == nil && slices.ContainsFunc(table.Columns, uses) {
-			tables = append(tables, table.OID)
+			tables = append(tables, table)
 		}
 	}
 
-	for _, oid := range tables {
-		if err := s.LockTable(oid, engine.ShareRowExclusive); err != nil {
+	return tables
+}
+
+// checkDomain returns an error if a table has a value of the domain t that violates the constraints in asks.
+func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
+	asks.Type = t.Domain.Type
+	asks.Typmod = t.Domain.Typmod
+	only := &engine.Type{OID: t.OID, Domain: asks}
+	uses := func(c engine.Column) bool { return !c.Dropped && s.isOver(c.Domain, t.OID) }
+
+	for _, found := range s.tablesOver(t.OID) { // No table can start to use the domain while it is locked.
+		if err := s.LockTable(found.OID, engine.ShareRowExclusive); err != nil {
 			return err
 		}
 
-		table, ok := s.Database().TableByOID(oid)
+		table, ok := s.Database().TableByOID(found.OID)
 		if !ok {
 			continue
 		}

@@ -4,13 +4,14 @@ import (
 	"fmt"
 
 	"seqd/engine"
-	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/query"
 )
 
 // A shuffled sequence can return any value of its range, whatever its position. This file keeps a sequence from
-// becoming shuffled if there is evidence that its range contains IDs.
+// becoming shuffled if there is evidence that its range contains IDs. The evidence in tables is left to checkStoredIDs.
+
+// trustsRanges reports whether the statement belongs to the output of pg_dump, which must load whatever its IDs are.
+func (s *executor) trustsRanges() bool { return s.RestoringDump() && s.LoadsPgDump() }
 
 // checkRangeUnused is called for a sequence that has just become shuffled, and has not been called at its position.
 func (s *executor) checkRangeUnused(seq *engine.Sequence, position int64) error {
@@ -20,17 +21,28 @@ func (s *executor) checkRangeUnused(seq *engine.Sequence, position int64) error 
 				"If none is, start the sequence at its MINVALUE.", position, s.DisplayName(seq))
 	}
 
-	highest, used, err := s.highestBeforeRestart(seq)
-	if err != nil {
+	highest, known, err := s.highestBeforeRestart(seq)
+	if err != nil || known == unused || highest < seq.Params.Min {
 		return err
 	}
-	if used && highest >= seq.Params.Min {
-		return errRangeUsed(seq, "it could repeat values that it returned before it was restarted").
-			WithHint("%s", s.moveRangeHint(seq, fmt.Sprintf("%d and all existing IDs", highest)))
+
+	hint := s.moveRangeHint(seq, fmt.Sprintf("%d and all existing IDs", highest))
+	if known == estimated {
+		return errRangeUsed(seq, "it was restarted in an earlier transaction, and its earlier values are unknown").
+			WithHint("%s", hint)
 	}
 
-	return s.checkRowsOutsideRange(seq)
+	return errRangeUsed(seq, "it could repeat values that it returned before it was restarted").WithHint("%s", hint)
 }
+
+// knowledge says how well the earlier values of a sequence are known.
+type knowledge byte
+
+const (
+	unused knowledge = iota
+	estimated
+	exact
+)
 
 func errRangeUsed(seq *engine.Sequence, reason string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
@@ -47,27 +59,29 @@ func (s *executor) moveRangeHint(seq *engine.Sequence, ids string) string {
 
 // highestBeforeRestart returns the highest value that a restarted sequence is known or likely to have returned. The
 // position shows it only to the transaction that restarts the sequence. Afterward, the statistics have only counts.
-func (s *executor) highestBeforeRestart(seq *engine.Sequence) (highest int64, used bool, err error) {
+func (s *executor) highestBeforeRestart(seq *engine.Sequence) (highest int64, known knowledge, err error) {
 	committed, ok := s.Changes().BaseSequence(seq.OID)
 	if !ok {
-		return 0, false, nil
+		return 0, unused, nil
 	}
 
 	p := committed.Params
 	private, own := s.Changes().Private(seq.OID)
 	if own && private.Before.IsCalled {
 		highest = private.Before.LastValue
+		known = exact
 	} else {
 		if seq.Persistence == engine.Temporary {
-			return 0, false, nil
+			return 0, unused, nil
 		}
 
 		use, err := useOf(s.Session, seq)
 		if err != nil || use.Values == 0 {
-			return 0, false, err
+			return 0, unused, err
 		}
 
 		highest = highestCounted(p.Min, use)
+		known = estimated
 		if own && private.Before.LastValue > highest {
 			highest = private.Before.LastValue - 1
 		}
@@ -77,57 +91,25 @@ func (s *executor) highestBeforeRestart(seq *engine.Sequence) (highest int64, us
 		highest = p.Max
 	}
 
-	return highest, true, nil
+	return highest, known, nil
 }
 
 // highestCounted estimates the highest value of an ascending sequence from its statistics. If the values that it has
 // returned or skipped are exactly as many as the positive numbers below MINVALUE, the sequence has moved up from 1.
-// Otherwise they are taken to have started at MINVALUE.
+// Otherwise they are taken to have started at MINVALUE. The skipped values count only if a move up to MINVALUE cannot
+// explain them.
 func highestCounted(minValue int64, use engine.SequenceUse) int64 {
 	passed := use.Values
 	for _, n := range use.Skipped {
 		passed = engine.AddCounts(passed, n)
 	}
 
-	if minValue > 0 && passed == minValue-1 {
+	switch {
+	case passed >= minValue:
+		return engine.AddCounts(minValue, passed-1)
+	case passed == minValue-1:
 		return passed
 	}
 
 	return engine.AddCounts(minValue, use.Values-1)
-}
-
-// checkRowsOutsideRange returns an error if a column that the sequence fills has a value in its range. It reads only
-// the tables that the current role owns or can read, so that the error reveals nothing about other tables.
-func (s *executor) checkRowsOutsideRange(seq *engine.Sequence) error {
-	for _, t := range s.tablesUsing(seq) {
-		if !s.Authority().Owns(s.CurrentRole().OID, t.Owner) && s.Evaluator().Allow(t.OID, acl.Select) != nil {
-			continue
-		}
-		if err := s.LockTable(t.OID, engine.AccessShare); err != nil {
-			return err
-		}
-
-		t, ok := s.Database().TableByOID(t.OID) // The table may have changed during the wait.
-		if !ok {
-			continue
-		}
-
-		for i, c := range t.Columns {
-			if !s.fillsColumn(seq, t, i) {
-				continue
-			}
-
-			found, err := query.ColumnHasValueBetween(s.Evaluator(), t, int16(i+1), seq.Params.Min, seq.Params.Max)
-			if err != nil {
-				return err
-			}
-
-			if found {
-				reason := fmt.Sprintf("column \"%s\" of table \"%s\" already contains values in its range", c.Name, t.Name)
-				return errRangeUsed(seq, reason).WithHint("%s", s.moveRangeHint(seq, "all existing IDs"))
-			}
-		}
-	}
-
-	return nil
 }

@@ -78,6 +78,10 @@ func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
 // about such columns that it has made part of the primary key. It runs last, because one statement can add both a
 // shuffled column and another primary key.
 func (s *executor) warnShuffledKeys() {
+	if s.shuffled == nil || s.RestoringDump() {
+		return
+	}
+
 	for _, pair := range s.shuffled {
 		t, seq, now := s.shuffledColumns(s.Database(), pair)
 		old, _, before := s.shuffledColumns(s.atStart, pair)

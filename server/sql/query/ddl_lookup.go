@@ -120,12 +120,11 @@ func IndexColumnName(s Session, x parser.Expr) string {
 	return cmp.Or(name, "expr")
 }
 
-// ColumnHasValueBetween reports whether a column contains an integer from low to high, inclusive. It stops at
-// the first such row. The caller must hold a lock on the table.
-func ColumnHasValueBetween(s Session, table *engine.Table, column int16, low, high int64) (bool, error) {
+// EachID calls yield for each integer in a column, until it returns false. The caller must hold a lock on the table.
+func EachID(s Session, table *engine.Table, column int16, yield func(int64) bool) error {
 	seen, err := s.Peek(table.OID)
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	r := newExecution(s)
@@ -136,13 +135,13 @@ func ColumnHasValueBetween(s Session, table *engine.Table, column int16, low, hi
 	typ := pgtypes.OID(table.ColumnAt(column).Type)
 	for {
 		if ok, err := scan.Next(row); !ok || err != nil {
-			return false, err
+			return err
 		}
-		if id, ok := idOf(typ, row[at]); ok && low <= id && id <= high {
-			return true, nil
+		if id, ok := idOf(typ, row[at]); ok && !yield(id) {
+			return nil
 		}
 		if err := r.tick(); err != nil {
-			return false, err
+			return err
 		}
 	}
 }

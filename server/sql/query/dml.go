@@ -214,8 +214,8 @@ func storedText(d *engine.Default) string {
 	return d.Text(func(oid engine.OID) string { return itoa(int(oid)) + "::pg_catalog.regclass" })
 }
 
-// defaultText returns the expression that gives a column its default value, or "" if there is none.
-func defaultText(db *engine.Database, t *engine.Table, number int16) string {
+// DefaultText returns the expression that gives a column its default value, or "" if there is none.
+func DefaultText(db *engine.Database, t *engine.Table, number int16) string {
 	c := t.ColumnAt(number)
 	switch {
 	case c.Generated:
@@ -246,7 +246,7 @@ func defaultText(db *engine.Database, t *engine.Table, number int16) string {
 // analyzeDefault is defaultOf without the cache.
 func (a *analyzer) analyzeDefault(rel *heapRelation, column int) (e expr, err error) {
 	c := rel.columns[column]
-	text := defaultText(a.s.Database(), rel.t, c.Attnum)
+	text := DefaultText(a.s.Database(), rel.t, c.Attnum)
 	if text == "" {
 		return &constExpr{info: typed(c.Type, 0)}, nil
 	}
