@@ -125,7 +125,8 @@ func TestShufflingOverIDsFails(t *testing.T) {
 // TestConnectingShuffledSequenceToIDsFails checks the statements that make a shuffled sequence fill a column with rows.
 func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 	const (
-		setup = "CREATE SEQUENCE s MINVALUE 100 MAXVALUE 9999999 CACHE 3 WITH (values = shuffled, secret = '$SECRET')\n" +
+		setup = "CREATE SEQUENCE s MINVALUE 100 MAXVALUE 9999999 CACHE 3 " +
+			"WITH (values = shuffled, secret = '$SECRET')\n" +
 			"CREATE DOMAIN d AS int; CREATE DOMAIN e AS int DEFAULT nextval('s')\n" +
 			"CREATE TABLE t (k serial PRIMARY KEY, id d)\n"
 		own      = "INSERT INTO t (id) SELECT nextval('s') FROM generate_series(1, 30)\n"
@@ -140,7 +141,8 @@ func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 		own + attach + "\n" + attach + "\nALTER TABLE t ALTER id DROP DEFAULT\n" + attach,
 		attach + "\n" + foreign + attach + "\nALTER TABLE t ADD x int\nALTER SEQUENCE s OWNED BY t.id",
 		"ALTER SEQUENCE s OWNED BY t.id\n" + foreign + attach + fails,
-		"ALTER TABLE t ALTER id TYPE e, ALTER id SET DEFAULT 1\n" + foreign + "ALTER TABLE t ALTER id DROP DEFAULT" + fails,
+		"ALTER TABLE t ALTER id TYPE e, ALTER id SET DEFAULT 1\n" + foreign +
+			"ALTER TABLE t ALTER id DROP DEFAULT" + fails,
 		foreign + "ALTER TABLE t ADD n int DEFAULT nextval('s'), ADD m e",
 		"BEGIN; ALTER SEQUENCE s CACHE 1\n" + own + attach + "\nCOMMIT",
 		own + "ALTER SEQUENCE s RESTART\n" + attach + fails +

@@ -181,7 +181,8 @@ func implements(fn *builtin.Function, names ...string) bool {
 // needsOrder reports whether the result of a function depends on which of its arguments is greater.
 func needsOrder(fn *builtin.Function) bool {
 	hasSuffix := func(suffix string) bool { return strings.HasSuffix(fn.Name, suffix) }
-	return fn.Name == "min" || fn.Name == "max" || slices.ContainsFunc([]string{"cmp", "larger", "smaller"}, hasSuffix) ||
+	return fn.Name == "min" || fn.Name == "max" ||
+		slices.ContainsFunc([]string{"cmp", "larger", "smaller"}, hasSuffix) ||
 		implements(fn, "<", "<=", ">", ">=", "~<~", "~<=~", "~>~", "~>=~")
 }
 
