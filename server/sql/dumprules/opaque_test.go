@@ -15,7 +15,8 @@ func TestUniqueIndexFindsOtherSpellings(t *testing.T) {
 		SELECT id FROM t WHERE mac::text = '08-00-2B-01-02-03' => 1
 		SELECT count(*) FROM t WHERE mac::text = '08:00:2b:01:02:03' => 0
 		UPDATE t SET id = id + 10 => UPDATE 4
-		CREATE UNIQUE INDEX ON t ((mac::text)) => 23505
+		ALTER TABLE t ALTER id TYPE bigint => ALTER TABLE
+		UPDATE t SET mac = mac::text::macaddr => 23505
 		DELETE FROM t WHERE id = 12 => DELETE 1
 		UPDATE t SET mac = mac::text::macaddr => UPDATE 3
 		SELECT id FROM t WHERE mac::text = '08:00:2b:01:02:03' => 11
@@ -33,11 +34,30 @@ func TestUniqueIndexKeepsRejectedText(t *testing.T) {
 		INSERT INTO t VALUES (5, '0800.2b01.0203') => 23505
 		INSERT INTO t VALUES (5, '08:00:2b:01:04') => 22P02
 		UPDATE t SET id = id + 10 => UPDATE 4
+		ALTER TABLE t ALTER id TYPE bigint => ALTER TABLE
 		UPDATE t SET a = '08:00:2b:01:04' WHERE id = 12 => 22P02
 		CREATE UNIQUE INDEX ON t ((a::macaddr::text), id) => 22P02
 		UPDATE t SET a = '08:00:2b:01:02:05' WHERE id = 12 => UPDATE 1
 		DELETE FROM t WHERE id = 13 => DELETE 1
 		CREATE UNIQUE INDEX ON t ((a::macaddr::text), id) => CREATE INDEX`)
+}
+
+func TestQueriesSeeRowsAsStored(t *testing.T) {
+	runScript(t, skipping+`
+		CREATE TABLE t (id int, price money)
+		INSERT INTO t VALUES (3, '12.50'), (1, '1'), (2, '2')
+		CREATE UNIQUE INDEX ON t (id, (price::text::numeric)) => CREATE INDEX`+leave+`
+		SELECT string_agg(id::text, ',') FROM (SELECT id FROM t ORDER BY id LIMIT 2) first => 1,2
+		DELETE FROM t WHERE id = 3 => DELETE 1`)
+}
+
+func TestLoadComparesKeysAsItsSourceDid(t *testing.T) {
+	runScript(t, skipping+`
+		CREATE TABLE t (id int, price money, a text)
+		INSERT INTO t VALUES (1, '12.5', '08-00-2B-01-02-03'), (1, '13', '08:00:2b:01:02:03')
+		CREATE UNIQUE INDEX ON t (id) WHERE price IS NOT NULL => 23505
+		CREATE UNIQUE INDEX ON t ((a::macaddr::text)) => CREATE INDEX`+leave+`
+		INSERT INTO t (a) VALUES ('0800.2b01.0203') => 23505`)
 }
 
 func TestCheckKeepsRejectedText(t *testing.T) {

@@ -409,14 +409,15 @@ func (a *alteration) all() error {
 	return a.buildIndexes()
 }
 
-// buildIndexes builds the indexes that are new, or whose keys may have changed.
+// buildIndexes builds the indexes that are new, or whose keys may have changed. An index that uses an opaque type is
+// checked only if it must be, because its casts can reject stored text, or give two spellings one key.
 func (a *alteration) buildIndexes() error {
 	others := slices.DeleteFunc(slices.Clone(a.guard.limited), func(k *indexKey) bool {
 		return k.index.Unique || k.mayFail
 	})
 	for _, k := range slices.Concat(a.guard.indexes, others) {
 		isNew := a.New.ConstraintOf(k.index.OID) != nil && a.Old.ConstraintOf(k.index.OID) == nil
-		if isNew || a.moved || k.reads(a.redefines) {
+		if isNew || (a.moved && !k.opaque) || k.reads(a.redefines) {
 			if err := k.build(a.s, a.tx); err != nil {
 				return err
 			}

@@ -46,7 +46,7 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 	it := &indexIterator{access: a, share: f.memory.Share()}
 	it.heap = heapScan{s: f.execution, r: rel, rows: f.Rows(rel.t.OID), indexed: true}
 	for _, sc := range a.scans {
-		if !sc.key.mayFail && !sc.key.opaque {
+		if !sc.key.mayFail {
 			continue
 		}
 

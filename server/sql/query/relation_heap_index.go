@@ -27,7 +27,8 @@ type indexKey struct {
 	// styled is set if a built-in function in the key could depend on settings such as extra_float_digits.
 	styled bool
 	// opaque is set if the index is unique, and its expressions use an opaque type (see relation_heap_opaque.go).
-	opaque bool
+	// If so, normalizing selects its second index, and verbatim keeps casts from normalizing text.
+	opaque, normalizing, verbatim bool
 	// functions lists the user-defined functions that the key calls. If there are any, database is their database.
 	functions []*engine.Function
 	database  engine.OID
@@ -268,27 +269,19 @@ type computedKeys struct {
 	f *frame
 }
 
-func (x computedKeys) add(row engine.Row) error { return x.eachEntry(row, x.insert) }
-
-func (x computedKeys) remove(row engine.Row, inherited bool) error {
-	return x.eachEntry(row, func(entry string) { x.delete(entry, inherited) })
+func (x computedKeys) add(row engine.Row) error {
+	key, err := x.key.computed(x.f, row)
+	if key != nil {
+		x.insert(entryOf(key, row.Number))
+	}
+	return err
 }
 
-// eachEntry visits the entries of a row: one for its key, and one if queries cannot find the row by that key.
-func (x computedKeys) eachEntry(row engine.Row, visit func(entry string)) error {
+func (x computedKeys) remove(row engine.Row, inherited bool) error {
 	key, err := x.key.computed(x.f, row)
-	if err != nil {
-		return err
-	}
 	if key != nil {
-		visit(entryOf(key, row.Number))
+		x.delete(entryOf(key, row.Number), inherited)
 	}
-
-	normal, err := x.key.normalized(x.f)
-	if normal != nil {
-		visit(entryOf([]byte(tagFailed), row.Number))
-	}
-
 	return err
 }
 
@@ -324,7 +317,11 @@ func (k *indexKey) computed(f *frame, row engine.Row) (key []byte, err error) {
 
 	// A panic must not reach borrow, which has to discard a partly updated tree.
 	err = catchOpaque(func() error {
-		key, _, out, err = k.of(f)
+		if k.normalizing {
+			key, err = k.normalizedKey(f)
+		} else {
+			key, _, out, err = k.of(f)
+		}
 		return err
 	})
 	if k.mayFail && ((err != nil && !dependsOnLoad(err)) || len(key) > longestComputedKey) {
@@ -344,7 +341,7 @@ func dependsOnLoad(err error) bool {
 }
 
 // incomplete reports whether the key of some row could not be computed, for example because of a division by zero,
-// or was too long or had to be normalized. Queries must then scan the table.
+// or was too long. Queries must then scan the table.
 func (t *tableIndex) incomplete() bool {
 	last, _ := t.tree.Max()
 	return last >= tagFailed
@@ -375,5 +372,12 @@ func (x *Indexes) find(s Session, k *indexKey, rows *engine.Rows, key []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	return t.find(key), nil
+
+	found := t.find(key)
+	if !k.opaque {
+		return found, nil
+	}
+
+	more, err := x.findNormalized(s, k, rows, key)
+	return append(found, more...), err
 }

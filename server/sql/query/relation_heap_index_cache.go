@@ -63,6 +63,7 @@ const (
 type indexID struct {
 	table, index engine.OID
 	referenced   bool
+	normalizing  bool // See indexKey.
 }
 
 // mostIndexes is the maximum number of indexes in a cache, by level. It bounds the cost of a sweep.
@@ -166,7 +167,7 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 // borrow returns an index of rows that is valid until the next use of x. It starts from the last known version of
 // the index, which may belong to a branch.
 func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
+	id := indexID{k.rel.t.OID, k.index.OID, k.referenced, k.normalizing}
 	have := x.known(id, k)
 
 	// User code must not run under the semaphore, because it can take any time and can need an index itself.
