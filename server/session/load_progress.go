@@ -119,9 +119,10 @@ func (s *state) failLoad(err error) {
 	s.reachStage(partial.Failed)
 }
 
-// endLoad ends the load, if there is one. The stage applies unless the load has had an error.
+// endLoad ends the load, if there is one. The stage applies unless the load has had an error. A load in one
+// transaction has no Loader, but can also be cut off.
 func (s *state) endLoad(stage partial.Stage) {
-	if s.load == nil || !s.load.progress.begun {
+	if s.load == nil || (!s.load.progress.begun && (stage != partial.Stopped || !s.isLoading())) {
 		return
 	}
 	if s.load.progress.failed { // The commit after the error may have failed.

@@ -99,9 +99,9 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 	// A complete dump can also end after rows, but it has then set the position of each sequence that numbers them.
 	if p.Stage == Stopped {
 		p.Stage = Finished
-		lacksPosition := func(seq *engine.Sequence) bool { return p.Filled[seq.OwnedBy.Table] && !called(seq) }
+		lacksPosition := func(seq *engine.Sequence) bool { return !called(seq) && p.numbersRows(db, seq) }
 		if slices.ContainsFunc(waiting, lacksPosition) {
-			p.Stage = Interrupted
+			p.Stage = Failed
 		}
 	}
 
@@ -138,6 +138,16 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 	}
 
 	return suspended
+}
+
+// numbersRows reports whether a sequence belongs to a table that the load has filled, or is in one of its defaults.
+func (p Progress) numbersRows(db *engine.Database, seq *engine.Sequence) bool {
+	found := p.Filled[seq.OwnedBy.Table]
+	db.DefaultUsers(seq.OID, func(t *engine.Table) bool {
+		found = found || p.Filled[t.OID]
+		return !found
+	})
+	return found
 }
 
 // suspendedWarning tells the client of a failed load about its sequences.

@@ -111,6 +111,7 @@ func TestLoadsThatEndWithoutError(t *testing.T) {
 		"cut off after rows":        {rows, "s,t_id_seq"},
 		"cut off after other rows":  {rows + "COPY log FROM stdin <= 1", "s,t_id_seq"},
 		"cut off among positions":   {rows + "SELECT pg_catalog.setval('s', 5, true)", "t_id_seq"},
+		"cut off without an owner":  {"ALTER TABLE log ALTER a SET DEFAULT nextval('s')\nCOPY log FROM stdin <= 1", "s,t_id_seq"},
 		"one position is excluded":  {rows + "SELECT pg_catalog.setval('t_id_seq', 1, true)", "none"},
 		"positions are excluded":    {rows + key, "none"},
 		"rows without IDs":          {"COPY log FROM stdin <= 1", "none"},
@@ -121,6 +122,10 @@ func TestLoadsThatEndWithoutError(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { runScript(t, tables+c.load+client+suspended+" => "+c.want) })
 	}
+
+	t.Run("cut off in one transaction", func(t *testing.T) {
+		runScript(t, "BEGIN\n"+tables+rows+"COMMIT"+client+suspended+" => s,t_id_seq")
+	})
 }
 
 func TestOtherErrorsSuspendNothing(t *testing.T) {
