@@ -223,9 +223,10 @@ func (d *Database) IndexesOf(table OID, yield func(*Index) bool) {
 	})
 }
 
-// DefaultUsers yields the tables that use a sequence in a column default or a check constraint.
-func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
-	d.defaults.eachSecond(sequence, func(oid OID) bool {
+// DefaultUsers yields the tables that name a relation in a check constraint or a trigger condition, or in a column
+// default if it is a sequence. TablesUsing finds the other uses.
+func (d *Database) DefaultUsers(relation OID, yield func(*Table) bool) {
+	d.defaults.eachSecond(relation, func(oid OID) bool {
 		t, _ := denseGet(d.tables, oid)
 		return yield(t)
 	})

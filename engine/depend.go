@@ -224,6 +224,8 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 			return true
 		})
 
+		list = append(list, d.dependentExpressions(r.OID, constantNames)...)
+
 	case ClassExtension:
 		if x, ok := d.ExtensionByOID(r.OID); ok && d.ExtensionType(x.Name) != InvalidOID {
 			add(Ref{Class: ClassType, OID: d.ExtensionType(x.Name)}, true)
@@ -266,11 +268,11 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 }
 
 // dependentsOfType returns the domains, columns and expressions that use a type, and the constraints of a domain that
-// can also be dropped with a function or a relation.
+// can also be dropped with another object.
 func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	if t, ok := d.TypeByOID(r.OID); ok && t.OID == r.OID && t.Domain != nil {
 		for _, c := range t.Domain.Checks {
-			if FunctionsIn(c.Check) != nil || RelationsNamed(c.Check) != nil {
+			if FunctionsIn(c.Check) != nil || RelationsNamed(c.Check) != nil || ConstantUses(c.Check) != nil {
 				list = append(list, dependent{Ref: ConstraintRef(t.OID, c.OID), silent: true})
 			}
 		}
@@ -279,6 +281,8 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	for _, t := range d.DomainsUsing(r.OID) {
 		list = appendIfUses(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
 	}
+
+	list = append(list, d.dependentDomains(r.OID, constantNames)...)
 
 	for _, t := range d.TablesUsing(r.OID) {
 		first := len(list)
@@ -340,7 +344,7 @@ func (d *Database) dependentsOfTable(t *Table, column int16) (list []dependent) 
 		}
 	}
 
-	if column == 0 && d.rowTypeUsed(t.OID) {
+	if column == 0 && (d.rowTypeUsed(t.OID) || d.depends.naming.hasFirst(RowType(t.OID))) {
 		add(Ref{Class: ClassType, OID: RowType(t.OID)}, true)
 	}
 

@@ -13,7 +13,7 @@ type dependIndex struct {
 	// users holds the pairs (type, function or role; table, index, type or function that refers to it), the pairs
 	// (relation, domain or function whose default uses it), and the pairs (schema, function in it).
 	users pairs
-	// naming holds the pairs (relation; table, index or domain that names it in an expression) that users and
+	// naming holds the pairs (object; table, index, domain or function that names it in a constant) that users and
 	// Database.defaults lack. They are separate because a commit must not fail because of them.
 	naming pairs
 	// constraintNames counts the table constraints with each name. It is keyed by relationName(schema, name).
@@ -59,24 +59,30 @@ func (x *dependIndex) update(o Object, by int) {
 		note(role)
 	}
 
-	for _, relation := range otherRelationsNamed(o) {
+	for _, named := range namedInConstants(o) {
 		if by > 0 {
-			x.naming.add(relation, o.Key().OID)
+			x.naming.add(named, o.Key().OID)
 		} else {
-			x.naming.remove(relation, o.Key().OID)
+			x.naming.remove(named, o.Key().OID)
 		}
 	}
 }
 
-// otherRelationsNamed returns the relations that dependIndex.naming lists for an object.
-func otherRelationsNamed(o Object) []OID {
-	var texts []string
+// namedInConstants returns the objects that dependIndex.naming lists for an object.
+func namedInConstants(o Object) []OID {
+	var texts, indexed []string // The relations in indexed are listed elsewhere.
 	switch o := o.(type) {
 	case *Table:
 		for i := range o.Columns {
 			if d := o.Columns[i].Default; d != nil {
 				texts = append(texts, d.Pieces...)
 			}
+		}
+		for i := range o.Constraints {
+			indexed = append(indexed, o.Constraints[i].Check)
+		}
+		for i := range o.Triggers {
+			indexed = append(indexed, o.Triggers[i].When)
 		}
 	case *Index:
 		texts = append(texts, o.Predicate)
@@ -85,13 +91,23 @@ func otherRelationsNamed(o Object) []OID {
 		}
 	case *Type:
 		if o.Domain != nil {
+			indexed = append(indexed, o.Domain.Default)
 			for i := range o.Domain.Checks {
 				texts = append(texts, o.Domain.Checks[i].Check)
 			}
 		}
+	case *Function:
+		for i := range o.Params {
+			indexed = append(indexed, o.Params[i].Default)
+		}
 	}
 
-	return RelationsNamed(texts...)
+	list := RelationsNamed(texts...)
+	for _, r := range ConstantUses(append(indexed, texts...)...) {
+		list = append(list, r.OID)
+	}
+
+	return list
 }
 
 // usersOf returns the objects that use a type, a function or a relation, in OID order.
@@ -162,7 +178,7 @@ func eachDroppable(visit func(OID), types ...OID) {
 	}
 }
 
-// eachTypeIn calls visit for each type or function for which namesType is true.
+// eachTypeIn calls visit for each type or function that has a mark in a stored expression.
 func eachTypeIn(text string, visit func(OID)) {
 	if !strings.Contains(text, "\x03") {
 		return

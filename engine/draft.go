@@ -149,10 +149,10 @@ func (v *draft) link(o Object) {
 		}
 		v.d.indexOffline(o.OID, 0, o.Offline())
 	case *Table:
-		o.eachDependency(func(seq OID) { v.d.defaults.add(seq, o.OID) }, func(table OID) {
+		o.eachDependency(func(relation OID) { v.d.defaults.add(relation, o.OID) }, func(table OID) {
 			v.d.references.add(table, o.OID)
 		})
-		o.eachCheckSequence(func(seq OID) { v.d.defaults.add(seq, o.OID) })
+		o.eachConditionRelation(func(seq OID) { v.d.defaults.add(seq, o.OID) })
 		for _, u := range o.viewUses() {
 			v.d.viewed.add(u.OID, o.OID)
 		}
@@ -191,10 +191,10 @@ func (v *draft) unlink(o Object) {
 		}
 		v.d.indexOffline(o.OID, o.Offline(), 0)
 	case *Table:
-		o.eachDependency(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) {
+		o.eachDependency(func(relation OID) { v.d.defaults.remove(relation, o.OID) }, func(table OID) {
 			v.d.references.remove(table, o.OID)
 		})
-		o.eachCheckSequence(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
+		o.eachConditionRelation(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
 		for _, u := range o.viewUses() {
 			v.d.viewed.remove(u.OID, o.OID)
 		}

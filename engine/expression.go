@@ -56,14 +56,15 @@ func namesRelation(text string, relation OID) bool {
 }
 
 // namesType reports whether a stored expression refers to the given enum or domain, or to its array type. In the
-// expression text, such a type appears as its OID between two \x03 bytes. The format must match pgtypes.Mark.
+// expression text, such a type appears as its OID between two \x03 bytes, or in a constant. The format must match
+// pgtypes.Mark. Functions appear in the same ways.
 func namesType(text string, typ OID) bool {
-	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03")
+	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03") || constantNames(text, typ)
 }
 
-// refsNaming returns the parts of table t that use a type, function or relation in an expression. They can be defaults,
-// generated columns, check constraints, triggers or indexes. They depend on a type even if no column has it. names is
-// namesType or namesRelation.
+// refsNaming returns the parts of table t that use an object in an expression. They can be defaults, generated columns,
+// check constraints, triggers or indexes. They depend on a type even if no column has it. names is namesType,
+// namesRelation or constantNames.
 func (d *Database) refsNaming(t *Table, oid OID, names func(string, OID) bool) (list []Ref) {
 	uses := func(text string) bool { return names(text, oid) }
 	for i := range t.Columns {
@@ -100,7 +101,7 @@ func (d *Database) refsNaming(t *Table, oid OID, names func(string, OID) bool) (
 	return list
 }
 
-// dependentExpressions returns the parts of tables and domains whose expressions use a function or a relation.
+// dependentExpressions returns the parts of tables and domains whose expressions use a function, relation or schema.
 func (d *Database) dependentExpressions(oid OID, names func(string, OID) bool) (list []dependent) {
 	tables := d.TablesUsing(oid)
 	d.DefaultUsers(oid, func(t *Table) bool {
@@ -114,6 +115,11 @@ func (d *Database) dependentExpressions(oid OID, names func(string, OID) bool) (
 		}
 	}
 
+	return append(list, d.dependentDomains(oid, names)...)
+}
+
+// dependentDomains returns the domains and their constraints whose expressions use an object.
+func (d *Database) dependentDomains(oid OID, names func(string, OID) bool) (list []dependent) {
 	for _, t := range d.DomainsUsing(oid) {
 		if names(t.Domain.Default, oid) {
 			list = append(list, dependent{Ref: Ref{Class: ClassType, OID: t.OID}})
@@ -130,8 +136,8 @@ func (d *Database) dependentExpressions(oid OID, names func(string, OID) bool) (
 	return list
 }
 
-// eachCheckSequence calls yield for every relation used in a check constraint or trigger condition of the table.
-func (t *Table) eachCheckSequence(yield func(OID)) {
+// eachConditionRelation calls yield for every relation in a check constraint or trigger condition of the table.
+func (t *Table) eachConditionRelation(yield func(OID)) {
 	for i := range t.Triggers {
 		for _, oid := range RelationsNamed(t.Triggers[i].When) {
 			yield(oid)

@@ -91,9 +91,19 @@ func (d *Database) FunctionsUsing(oid OID) (list []*Function) {
 	return list
 }
 
+// FunctionsOn is like FunctionsUsing, but includes the dependencies that a commit does not check (see ConstantUses).
+func (d *Database) FunctionsOn(oid OID) (list []*Function) {
+	for _, user := range d.depends.usersOf(oid) {
+		if f, ok := denseGet(d.functions, user); ok {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
 // dependentFunctions returns the functions that depend directly on r.
 func (d *Database) dependentFunctions(r Ref) (list []dependent) {
-	for _, f := range d.FunctionsUsing(r.OID) {
+	for _, f := range d.FunctionsOn(r.OID) {
 		if r.Sub != 0 && (f.Standard == nil || !f.Standard.Needs(r)) {
 			continue
 		}

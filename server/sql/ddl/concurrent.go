@@ -3,6 +3,7 @@ package ddl
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -53,7 +54,10 @@ func (c changes) Put(o engine.Object) error {
 	if err := c.pinSequences(old, o); err != nil {
 		return err
 	}
-	if err := c.s.rejectTemporaryRelations(old, o); err != nil {
+	if err := c.s.rejectTemporaryConstants(old, o); err != nil {
+		return err
+	}
+	if err := c.s.rejectRoleConstants(old, o); err != nil {
 		return err
 	}
 	if err := c.s.rejectGoPatterns(old, o); err != nil {
@@ -73,8 +77,8 @@ func errConcurrentChange() *sqlstate.Error {
 // commit does not check this dependency, but it checks the version of every object that is written. So either
 // this transaction or a concurrent DROP SEQUENCE fails, and nextval does not have to wait for a lock.
 func (c changes) pinSequences(old, o engine.Object) error {
-	before := defaultSequences(old)
-	for _, oid := range defaultSequences(o) {
+	before := defaultRelations(old)
+	for _, oid := range defaultRelations(o) {
 		if seq, ok := c.Database().SequenceByOID(oid); ok && !slices.Contains(before, oid) {
 			if err := c.Tx.Put(seq); err != nil {
 				return err
@@ -85,8 +89,26 @@ func (c changes) pinSequences(old, o engine.Object) error {
 	return nil
 }
 
-// defaultSequences returns the sequences in the defaults of a domain or a function. o may be nil.
-func defaultSequences(o engine.Object) (list []engine.OID) {
+// rejectRoleConstants rejects a new regrole constant, as PostgreSQL does, because nothing would prevent the role from
+// being dropped. An object that already has such constants can keep them.
+func (s *executor) rejectRoleConstants(old, o engine.Object) error {
+	count := func(o engine.Object) (n int) {
+		for _, text := range storedExpressions(o) {
+			n += strings.Count(text, "'::regrole") - strings.Count(text, "'::regrole[]")
+		}
+		return n
+	}
+
+	if count(o) <= count(old) {
+		return nil
+	}
+
+	return s.UnlessSkipping(
+		sqlstate.New(sqlstate.FeatureNotSupported, "constant of the type regrole cannot be used here"))
+}
+
+// defaultRelations returns the relations in the defaults of a domain or a function. o may be nil.
+func defaultRelations(o engine.Object) (list []engine.OID) {
 	switch o := o.(type) {
 	case *engine.Type:
 		if o.Domain != nil {

@@ -35,20 +35,33 @@ func CheckTemporaryUses(c *engine.Commit) error {
 	return nil
 }
 
-// rejectTemporaryRelations rejects a permanent object whose expressions start to name a temporary relation. Its OID
-// means nothing to other sessions. CheckTemporaryUses handles the sequences in column defaults.
-func (s *executor) rejectTemporaryRelations(old, o engine.Object) error {
+// rejectTemporaryConstants rejects a permanent object whose expressions start to name a temporary one. Its OID means
+// nothing to other sessions. CheckTemporaryUses handles the sequences in column defaults.
+func (s *executor) rejectTemporaryConstants(old, o engine.Object) (err error) {
 	if engine.IsTemporary(o.Key().OID) {
 		return nil
 	}
 
-	for _, oid := range engine.RelationsNamed(newTexts(storedExpressions(old), storedExpressions(o))...) {
-		if _, exists := s.Database().RelationByOID(oid); exists && engine.IsTemporary(oid) {
-			return errTemporaryDependency("table or sequence")
-		}
+	for _, text := range newTexts(storedExpressions(old), storedExpressions(o)) {
+		engine.EachConstant(text, func(oid engine.OID, _ string, _ bool) {
+			if table, _ := engine.TypedTable(oid); table != engine.InvalidOID {
+				oid = table
+			}
+			if !engine.IsTemporary(oid) {
+				return
+			}
+
+			if _, ok := s.Database().RelationByOID(oid); ok {
+				err = errTemporaryDependency("table or sequence")
+			} else if _, ok := s.Database().FunctionByOID(oid); ok {
+				err = errTemporaryDependency("function")
+			} else if _, ok := s.Database().SchemaByOID(oid); ok {
+				err = errTemporaryDependency("schema")
+			}
+		})
 	}
 
-	return nil
+	return err
 }
 
 func usesTemporarySequence(c engine.Column) bool {

@@ -156,12 +156,26 @@ func (b *Bindings) input(s Session, typ pgtypes.OID, text string) (value, error)
 
 	b.Add(x)
 	b.useType(typ)
-	if r, ok := s.Database().RelationByOID(engine.OID(v.OID())); ok && typ == pgtypes.Regclass {
-		b.Use(engine.TableRef(r.Key().OID, 0), 0)
-	}
-	if _, ok := s.Database().TypeByOID(engine.OID(v.OID())); ok && typ == pgtypes.Regtype {
-		b.useType(v.OID())
-	}
-
 	return v, nil
+}
+
+// useNamed records the dependency on the object that a constant names. As in PostgreSQL, the elements of an array
+// create none.
+func (b *Bindings) useNamed(s Session, typ pgtypes.OID, v value) {
+	switch typ {
+	case pgtypes.Regclass:
+		if r, ok := s.Database().RelationByOID(engine.OID(v.OID())); ok {
+			b.Use(engine.TableRef(r.Key().OID, 0), 0)
+		}
+	case pgtypes.Regtype:
+		table, _ := engine.TypedTable(engine.OID(v.OID()))
+		_, isRow := s.Database().TableByOID(table)
+		if _, ok := s.Database().TypeByOID(engine.DefinedType(engine.OID(v.OID()))); ok || isRow {
+			b.useType(v.OID())
+		}
+	case pgtypes.Regproc, pgtypes.Regprocedure:
+		if f, ok := s.Database().FunctionByOID(engine.OID(v.OID())); ok {
+			b.Use(engine.FunctionRef(f.OID), 0)
+		}
+	}
 }

@@ -89,13 +89,24 @@ func NameTypes(s Session, text string) string {
 	})
 }
 
-// NameObjects is like NameTypes, for an expression stored in the catalog. It also inserts the names of relations.
-func NameObjects(s Session, text string) string {
-	return engine.ShowRelations(NameTypes(s, text), func(oid engine.OID) string {
-		if name := RelationName(s, oid); name != "" {
-			return "'" + strings.ReplaceAll(name, "'", "''") + "'::regclass"
+// NameObjects is like NameTypes, for an expression stored in the catalog. It also applies NameConstants.
+func NameObjects(s Session, text string) string { return NameTypes(s, NameConstants(s, text)) }
+
+// NameConstants replaces the OIDs in the constants of a stored expression with the names of their objects.
+func NameConstants(s Session, text string) string {
+	return engine.ShowConstants(text, func(literal, name string, array bool) string {
+		t, _ := pgtypes.TypeByName(name)
+		typ := t.OID
+		if array {
+			typ = t.Array
 		}
-		return engine.RelationText(oid)
+
+		v, err := InputText(unbound{s}, typ, literal)
+		if err != nil {
+			return literal
+		}
+
+		return s.Style().TextOf(typ, v)
 	})
 }
 

@@ -21,7 +21,11 @@ func IsInputError(err error) bool {
 // types, and the session's settings for dates.
 func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 	if b := bindingsOf(s); b != nil && changeable(typ) {
-		return b.input(s, typ, text)
+		v, err := b.input(s, typ, text)
+		if err == nil {
+			b.useNamed(s, typ, v)
+		}
+		return v, err
 	}
 	if len(text) > meter.MaxUnmetered && (pgtypes.IsReg(typ) || pgtypes.IsEnum(typ) || typ == pgtypes.AclItem) {
 		return s.Style().ParseText(typ, text) // It rejects the text as too long.
@@ -40,7 +44,12 @@ func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 		return inputACLItem(s, text)
 	}
 	if e := pgtypes.ElemOf(typ); e != 0 && typ != pgtypes.Int2Vector && typ != pgtypes.OidVector {
-		return s.Style().ParseArray(e, text, func(t string) (value, error) { return InputText(s, e, t) })
+		return s.Style().ParseArray(e, text, func(t string) (value, error) {
+			if b := bindingsOf(s); b != nil && changeable(e) {
+				return b.input(s, e, t)
+			}
+			return InputText(s, e, t)
+		})
 	}
 
 	return s.Style().ParseText(typ, text)

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/engine"
@@ -96,6 +97,32 @@ func RegValue(s Session, typ pgtypes.OID, oid uint32) value {
 	}
 
 	return pgtypes.NewReg(oid, name)
+}
+
+// WithNames is like RegValue for a value of a reg… type or of an array of one. v must not be NULL.
+func WithNames(s Session, typ pgtypes.OID, v value) value {
+	return mapReg(typ, v, func(typ pgtypes.OID, oid uint32) value { return RegValue(s, typ, oid) })
+}
+
+// WithoutNames is like WithNames, but the result is displayed with OIDs.
+func WithoutNames(typ pgtypes.OID, v value) value {
+	return mapReg(typ, v, func(_ pgtypes.OID, oid uint32) value { return pgtypes.NewReg(oid, "") })
+}
+
+func mapReg(typ pgtypes.OID, v value, f func(typ pgtypes.OID, oid uint32) value) value {
+	if pgtypes.IsReg(typ) {
+		return f(typ, v.OID())
+	}
+
+	a := *v.Array()
+	a.Elems = slices.Clone(a.Elems)
+	for i, e := range a.Elems {
+		if !e.IsNull() {
+			a.Elems[i] = f(a.Elem, e.OID())
+		}
+	}
+
+	return pgtypes.NewArray(&a)
 }
 
 // regCatalogs maps a reg… type to its catalog, for the types whose output is just the catalog's name column.

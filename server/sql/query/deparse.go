@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"reflect"
 	"slices"
 	"strconv"
@@ -171,13 +172,13 @@ type deparser struct {
 	indent  int          // Indentation of the next line, in spaces.
 	// sequences collects the OIDs replaced by sequenceMark. If it is nil, sequences are written inline.
 	sequences *[]engine.OID
-	stored    bool        // Write relations by OID, as the catalog stores them, instead of by name.
+	stored    bool        // Write objects by OID, as the catalog stores them, instead of by name.
 	view      *viewWriter // nil unless the expression is part of a view
 	flat      bool        // The text has only one line.
 	inTrigger bool        // The expression is a WHEN condition, whose columns belong to OLD or NEW.
 	compared  bool        // The text is compared with that of another expression. See arrayCast.
-	// markRelations is set if relations are written by OID even though stored is false.
-	markRelations bool
+	// markObjects is set if objects are written by OID even though stored is false.
+	markObjects bool
 }
 
 // deparseStored returns the text of an expression in the form that the catalog stores.
@@ -492,8 +493,12 @@ func (d *deparser) constant(c *constExpr, label bool) {
 		return
 	}
 
-	if label && d.boundRelations(c) {
-		return
+	if label && c.t == pgtypes.Regclass && d.sequences != nil {
+		if seq, ok := d.s.Database().SequenceByOID(engine.OID(c.v.OID())); ok {
+			*d.sequences = append(*d.sequences, seq.OID)
+			d.put(sequenceMark)
+			return
+		}
 	}
 
 	if d.view != nil && c.t == pgtypes.Regrole {
@@ -531,73 +536,54 @@ func (d *deparser) constant(c *constExpr, label bool) {
 	}
 }
 
-// valueOf returns the value to write for a constant. A stored expression is analyzed without the user's search_path, so
-// an object is stored with its schema, and is shown with the name that it has for the session.
+// valueOf returns the value to write for a constant. A user's object is written by OID if the text is stored, so that
+// the object can be renamed, or if namespace.NameObjects will insert its name.
 func (d *deparser) valueOf(c *constExpr) value {
-	switch {
-	case !namesObject(c.t):
+	typ := cmp.Or(pgtypes.ElemOf(c.t), c.t)
+	if !namesObject(typ) || (d.sequences == nil && !d.stored && !d.markObjects) {
 		return c.v
-	case d.markRelations:
-		return namespace.RegValue(d.s, c.t, c.v.OID())
-	case d.view == nil && (d.sequences != nil || d.stored):
-		return namespace.RegValue(catalogSession{d.s}, c.t, c.v.OID())
 	}
 
-	return c.v
-}
-
-// namesObject reports whether a value of a type can be the name of an object in a user's schema.
-func namesObject(t pgtypes.OID) bool {
-	return t == pgtypes.Regclass || t == pgtypes.Regtype || t == pgtypes.Regproc || t == pgtypes.Regprocedure
-}
-
-// boundRelations writes a constant that names relations with their OIDs, if the text needs that form. It reports
-// whether it has written the constant.
-func (d *deparser) boundRelations(c *constExpr) bool {
-	stores := d.sequences != nil || d.stored
-	isUsers := func(v value) bool {
-		if v.IsNull() {
-			return false
-		}
-		_, ok := d.s.Database().RelationByOID(engine.OID(v.OID()))
-		return ok
+	objects := []value{c.v}
+	if typ != c.t {
+		objects = c.v.Array().Elems
 	}
 
+	isUsers := func(v value) bool { return !v.IsNull() && isUserObject(d.s.Database(), typ, engine.OID(v.OID())) }
 	switch {
-	case c.t == pgtypes.Regclass && (stores || d.markRelations) && isUsers(c.v):
-		d.relation(engine.OID(c.v.OID()))
-	case c.t == pgtypes.RegclassArray && stores && d.view == nil && slices.ContainsFunc(c.v.Array().Elems, isUsers):
-		d.relationArray(c.v.Array().Dims, c.v.Array().Elems)
+	case slices.ContainsFunc(objects, isUsers):
+		return namespace.WithoutNames(c.t, c.v)
+	case d.markObjects:
+		return namespace.WithNames(d.s, c.t, c.v)
+	}
+
+	return namespace.WithNames(catalogSession{d.s}, c.t, c.v) // The text is analyzed without the user's search_path.
+}
+
+// namesObject reports whether a value of a type can be the name of an object that a user can rename.
+func namesObject(t pgtypes.OID) bool {
+	switch t {
+	case pgtypes.Regclass, pgtypes.Regtype, pgtypes.Regproc, pgtypes.Regprocedure, pgtypes.Regnamespace, pgtypes.Regrole:
+		return true
+	}
+	return false
+}
+
+// isUserObject reports whether a value of a type for which namesObject is true names an object that can be renamed.
+func isUserObject(db *engine.Database, typ pgtypes.OID, oid engine.OID) (ok bool) {
+	switch typ {
+	case pgtypes.Regclass:
+		_, ok = db.RelationByOID(oid)
+	case pgtypes.Regtype:
+		table, _ := engine.TypedTable(oid)
+		ok = table != engine.InvalidOID || engine.IsDefinedType(oid) || engine.IsExtensionType(oid)
+	case pgtypes.Regnamespace:
+		_, ok = db.SchemaByOID(oid)
+	case pgtypes.Regrole:
+		ok = true
 	default:
-		return false
+		_, ok = db.FunctionByOID(oid)
 	}
 
-	return true
-}
-
-func (d *deparser) relation(oid engine.OID) {
-	if _, ok := d.s.Database().SequenceByOID(oid); !ok || d.sequences == nil {
-		d.put(engine.RelationText(oid))
-		return
-	}
-	*d.sequences = append(*d.sequences, oid)
-	d.put(sequenceMark)
-}
-
-// relationArray writes the elements of a regclass array as ARRAY[…], so that each is a constant of its own.
-func (d *deparser) relationArray(dims []pgtypes.Dim, elems []value) {
-	if len(dims) == 0 {
-		d.constant(&constExpr{info: typed(pgtypes.Regclass, 0), v: elems[0]}, true)
-		return
-	}
-
-	d.unknown = d.unknown || dims[0].Lower != 1
-	separator := "ARRAY["
-	for part := range slices.Chunk(elems, len(elems)/int(dims[0].Len)) {
-		d.put(separator)
-		d.relationArray(dims[1:], part)
-		separator = ", "
-	}
-
-	d.put("]")
+	return ok
 }

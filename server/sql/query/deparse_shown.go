@@ -51,6 +51,11 @@ func (s catalogEnv) ShowCheck(text string, domain *engine.Domain) string {
 	return showCheck(s.Session, text, domain, false)
 }
 
+// NameConstants implements syscat.CheckDeparser.
+func (s catalogEnv) NameConstants(text string) string {
+	return namespace.NameConstants(s.Session, text)
+}
+
 func showCheck(s Session, text string, domain *engine.Domain, pretty bool) string {
 	a := &analyzer{s: s}
 	w := newExpressionWriter(s, pretty)
@@ -116,7 +121,7 @@ func (w *viewWriter) show(a *analyzer, text string, t *engine.Table) (string, ex
 		}
 	})
 
-	w.markRelations = true
+	w.markObjects = true
 	w.expr(e, false)
 	if w.unknown || w.early {
 		return text, nil

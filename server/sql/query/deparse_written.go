@@ -61,10 +61,10 @@ func (a *analyzer) bindWritten(written string, l *level) (string, error) {
 
 		switch x := x.(type) {
 		case *parser.Const:
-			if c := constants[x.Pos]; c != nil && x.Kind == parser.ConstString && canChange(c.t, x.Text) {
+			if c := constants[x.Pos]; c != nil && x.Kind == parser.ConstString && canChange(c.t) {
 				d := &deparser{s: a.s, stored: true}
 				d.constant(c, needsOwnCast(c.t))
-				edits[x.Pos], err = d.b.String(), rejectRelationBounds(c)
+				edits[x.Pos] = d.b.String()
 			}
 		case *parser.TypeCast:
 			bindCast(a.s, x, edits)
@@ -95,31 +95,19 @@ func (a *analyzer) bindWritten(written string, l *level) (string, error) {
 
 // canChange reports whether the meaning of a literal depends on the catalog, or on settings such as TimeZone and
 // search_path.
-func canChange(typ pgtypes.OID, literal string) bool {
+func canChange(typ pgtypes.OID) bool {
 	switch cmp.Or(pgtypes.ElemOf(typ), typ) {
 	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:
 		return true
 	}
-	return needsOwnCast(typ) || (namesObject(typ) && !pgtypes.IsRegNumber(literal))
+	return needsOwnCast(typ)
 }
 
-// rejectRelationBounds rejects a regclass array that deparser.relationArray cannot write.
-func rejectRelationBounds(c *constExpr) error {
-	if c.t != pgtypes.RegclassArray || c.v.IsNull() ||
-		!slices.ContainsFunc(c.v.Array().Dims, func(d pgtypes.Dim) bool { return d.Lower != 1 }) {
-		return nil
-	}
-
-	return sqlstate.New(sqlstate.FeatureNotSupported,
-		"a stored expression cannot have a regclass array constant whose lower bound is not 1").
-		WithHint("Write the array without bounds.")
-}
-
-// needsOwnCast reports whether the stored form of a literal includes a cast. The catalog recognizes relations and enum
+// needsOwnCast reports whether the stored form of a literal includes a cast. The catalog recognizes objects and enum
 // labels by that cast.
 func needsOwnCast(typ pgtypes.OID) bool {
 	typ = cmp.Or(pgtypes.ElemOf(typ), typ)
-	return typ == pgtypes.Regclass || pgtypes.IsEnum(typ)
+	return namesObject(typ) || pgtypes.IsEnum(typ)
 }
 
 // eachWrittenConstant visits the constants of e. It skips the defaults of parameters, whose positions refer to another

@@ -126,6 +126,10 @@ func withNames(env Env, expression string) string {
 		return "'" + strings.ReplaceAll(name, "'", "''") + "'::regclass"
 	})
 
+	if d, ok := env.(CheckDeparser); ok {
+		expression = d.NameConstants(expression)
+	}
+
 	return pgtypes.ReplaceMarks(expression, func(oid pgtypes.OID) string {
 		if m, ok := builtin.ExtensionMemberByOID(oid); ok {
 			return m.Name
@@ -188,6 +192,8 @@ func enumRows(t *engine.Type) [][]value {
 type CheckDeparser interface {
 	// ShowCheck returns a domain's CHECK expression as PostgreSQL shows it.
 	ShowCheck(text string, domain *engine.Domain) string
+	// NameConstants replaces the OIDs in the constants of a stored expression with names.
+	NameConstants(text string) string
 }
 
 func domainConstraintRows(env Env, domains []*engine.Type) Rows {

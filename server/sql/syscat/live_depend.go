@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/engine"
@@ -227,33 +228,31 @@ func dependants(env Env, key value) Rows {
 	addTable := func(t *engine.Table) bool { return add(t) }
 	addIndex := func(i *engine.Index) bool { return add(i) }
 	types := append(found(db.TypeByOID(ref)), collect(db.DomainsNaming(ref))...)
-	addUsers := func() {
-		types = db.DomainsUsing(ref)
-		for _, t := range db.TablesUsing(ref) {
-			add(t)
-			db.IndexesOf(t.OID, addIndex)
-		}
-	}
 
 	if _, ok := db.SchemaByOID(ref); ok {
 		db.RelationsIn(ref, add)
 		types = collect(func(yield func(*engine.Type) bool) { db.TypesIn(ref, yield) })
-	} else if _, ok := db.FunctionByOID(ref); ok {
-		addUsers()
 	} else if t, ok := db.RelationByOID(typedTable(ref)); ok {
 		add(t)
 	} else if ix, ok := db.IndexByOID(ref); ok {
 		db.Referencing(ix.Table, addTable)
 		db.DefaultUsers(ref, addTable)
-		addUsers()
 	} else if r, ok := db.RelationByOID(ref); ok {
 		add(r) // The defaults and constraints of a table depend on it.
 		db.OwnedSequences(ref, func(s *engine.Sequence) bool { return add(s) })
 		db.IndexesOf(ref, addIndex)
 		db.DefaultUsers(ref, addTable)
-		addUsers()
 		db.Referencing(ref, addTable)
 	}
+
+	for _, t := range db.TablesUsing(ref) {
+		add(t)
+		db.IndexesOf(t.OID, addIndex)
+	}
+
+	types = append(types, db.DomainsUsing(ref)...)
+	slices.SortFunc(types, func(a, b *engine.Type) int { return cmp.Compare(a.OID, b.OID) })
+	types = slices.Compact(types)
 
 	for t := range db.TablesNaming(ref) {
 		add(t)

@@ -160,13 +160,19 @@ func procRows(env Env, extension Rows, list []*engine.Function) Rows {
 	return chain(extension, func() Rows { return definedFunctions(env, list) })
 }
 
-// expressionDependencies returns the dependencies of an object on the functions and relations in its expressions.
+// expressionDependencies returns the dependencies of an object on the objects that its expressions call or name.
 func expressionDependencies(class, object engine.OID, texts ...string) (list []dependency) {
 	for _, function := range engine.FunctionsIn(texts...) {
 		list = append(list, dependency{class: class, object: object, refClass: procCatalog, ref: function, kind: 'n'})
 	}
 	for _, relation := range engine.RelationsNamed(texts...) {
 		list = append(list, dependency{class: class, object: object, refClass: classCatalog, ref: relation, kind: 'n'})
+	}
+	for _, r := range engine.ConstantUses(texts...) {
+		d := dependency{class: class, object: object, refClass: engine.OID(r.Class), ref: r.OID, kind: 'n'}
+		if !slices.Contains(list, d) {
+			list = append(list, d)
+		}
 	}
 
 	return list
@@ -204,6 +210,9 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 
 		for _, sequence := range engine.RelationsNamed(p.Default) {
 			add(classCatalog, sequence)
+		}
+		for _, r := range engine.ConstantUses(p.Default) {
+			add(engine.OID(r.Class), r.OID)
 		}
 	}
 
@@ -247,7 +256,7 @@ func functionsOn(db *engine.Database, ref engine.OID) []*engine.Function {
 		ref &^= engine.ArrayTypes
 	}
 
-	return db.FunctionsUsing(ref)
+	return db.FunctionsOn(ref)
 }
 
 // userTriggerDependencies returns the dependencies of a table's user-defined triggers.
