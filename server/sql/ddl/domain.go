@@ -57,6 +57,9 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 
 	if below, ok := s.Database().TypeByOID(t.Domain.Over); ok && below.OID == t.Domain.Over {
 		t.Domain.Default = below.Domain.Default // Copy the base domain's current default.
+		if c.Collation == nil {
+			t.Domain.Collation = below.Domain.Collation
+		}
 	}
 	if err := s.domainConstraints(t, c.Constraints); err != nil {
 		return "", err

@@ -22,15 +22,20 @@ var postgresCollation = regexp.MustCompile(`^(pg_c_utf8|pg_unicode_fast|unicode|
 	`[a-z]{2,3}_[A-Z]{2}(\.[\w-]+)?(@[a-z]+)?|[a-z]{2,3}(-[A-Za-z0-9]+)*-x-icu)$`)
 
 // NoCollation returns the error for a collation that seqd does not have.
-func NoCollation(names []string) *sqlstate.Error {
+func NoCollation(s Session, names []string) *sqlstate.Error {
 	name := names[len(names)-1]
 	if len(names) > 2 || (len(names) == 2 && names[0] != "pg_catalog") || !postgresCollation.MatchString(name) {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`,
 			strings.Join(names, "."))
 	}
 
+	hint := "Omit COLLATE to sort by code point. For Unicode case conversion, create the database with LOCALE 'C.UTF-8'."
+	if s.Database().UnicodeCase() {
+		hint = `Use COLLATE "default". In this database, it sorts by code point, and converts the case of all Unicode letters.`
+	}
+
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).
-		WithHint("Omit COLLATE to sort by code point. For Unicode case conversion, create the database with LOCALE 'C.UTF-8'.")
+		WithHint("%s", hint)
 	err.Cause = ErrUndeclared
 	return err
 }
@@ -47,7 +52,7 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 	oid, ok := builtin.ObjectByName("pg_collation", name)
 	switch {
 	case !ok || (len(names) == 2 && names[0] != "pg_catalog") || len(names) > 2:
-		return 0, NoCollation(names)
+		return 0, NoCollation(s, names)
 	case own == 0:
 		return 0, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s",
 			pgtypes.Format(typ))

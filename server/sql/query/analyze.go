@@ -307,11 +307,12 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 			domain = 0
 		}
 		r.columns = append(r.columns, relColumn{
-			name:   "column" + itoa(i+1),
-			typ:    types[i],
-			typmod: mods[i],
-			domain: domain,
-			slot:   base + i,
+			name:      "column" + itoa(i+1),
+			typ:       types[i],
+			typmod:    mods[i],
+			domain:    domain,
+			collatedC: slices.ContainsFunc(rows, func(row []expr) bool { return s.a.givesCollationC(row[i]) }),
+			slot:      base + i,
 		})
 		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, 0)})
 	}

@@ -8,6 +8,7 @@ import (
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/syscat"
 )
 
 // The type of an expression is never a domain, but the analyzer tracks the domain that the expression has in
@@ -241,5 +242,11 @@ func (c Column) Definition(s namespace.Session) engine.Column {
 	if c.Domain != 0 {
 		c.Typmod = namespace.ResolveOID(s, c.Domain).Typmod
 	}
-	return engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod, Domain: engine.OID(c.Domain)}
+
+	d := engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod, Domain: engine.OID(c.Domain)}
+	if c.collatedC && c.Domain == 0 && syscat.TypeCollation(c.Type) == syscat.TypeCollation(pgtypes.Text) {
+		d.Collation = engine.OID(syscat.CollationNamed("C"))
+	}
+
+	return d
 }

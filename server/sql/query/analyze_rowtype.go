@@ -263,13 +263,14 @@ func columnsOf(q *query, slot int) []relColumn {
 	out := make([]relColumn, len(q.cols))
 	for i, c := range q.cols {
 		out[i] = relColumn{
-			name:     c.Name,
-			typ:      c.Type,
-			typmod:   c.Typmod,
-			domain:   c.Domain,
-			slot:     slot + i,
-			tableOID: uint32(c.TableOID),
-			attnum:   c.Attnum,
+			name:      c.Name,
+			typ:       c.Type,
+			typmod:    c.Typmod,
+			domain:    c.Domain,
+			slot:      slot + i,
+			tableOID:  uint32(c.TableOID),
+			attnum:    c.Attnum,
+			collatedC: c.collatedC,
 		}
 		if q.shapes != nil {
 			out[i].shape = q.shapes[i]

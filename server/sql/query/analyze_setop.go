@@ -72,11 +72,12 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 		}
 
 		r.columns = append(r.columns, relColumn{
-			name:   q.left.cols[i].Name,
-			typ:    typ,
-			typmod: mod,
-			domain: domain,
-			slot:   base + i,
+			name:      q.left.cols[i].Name,
+			typ:       typ,
+			typmod:    mod,
+			domain:    domain,
+			collatedC: q.left.cols[i].collatedC || q.right.cols[i].collatedC,
+			slot:      base + i,
 		})
 		q.left.cols[i].Type = typ
 		q.right.cols[i].Type = typ

@@ -215,6 +215,9 @@ func parseExpression(s Session, text string) (parser.Expr, error) {
 func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) {
 	k := &indexKey{rel: rel, index: i}
 	calls := len(a.userCalls)
+	a.ignoresDeclaredCollations = i.Unique && CallsFunction(i)
+	defer func() { a.ignoresDeclaredCollations = false }()
+
 	for _, c := range i.Columns {
 		var e expr
 		if at := rel.place(c.Number); at >= 0 {

@@ -123,12 +123,13 @@ func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err 
 		for field, item := range list.items {
 			own := &l.t.Columns[len(columns)]
 			c := relColumn{
-				name:     own.Name,
-				typ:      pgtypes.OID(own.Type),
-				typmod:   own.Typmod,
-				domain:   s.a.domainOf(item.e),
-				tableOID: uint32(l.t.OID),
-				attnum:   int16(len(columns) + 1),
+				name:      own.Name,
+				typ:       pgtypes.OID(own.Type),
+				typmod:    own.Typmod,
+				domain:    s.a.domainOf(item.e),
+				collatedC: s.a.givesCollationC(item.e),
+				tableOID:  uint32(l.t.OID),
+				attnum:    int16(len(columns) + 1),
 			}
 			if below, ok := item.e.(*columnExpr); ok {
 				c.slot = below.slot

@@ -1,7 +1,6 @@
 package query
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 
@@ -78,17 +77,17 @@ func equivalent(a, b expr) bool {
 		return ok && x.level == y.level && x.slot == y.slot
 	}
 
-	implementations := func(e expr) (list []uintptr) {
+	collations := func(e expr) (list []bool) {
 		anyExpr(e, func(e expr) bool {
-			if c, ok := e.(*callExpr); ok && c.impl != nil {
-				list = append(list, reflect.ValueOf(c.impl.Pure).Pointer(), reflect.ValueOf(c.impl.Func).Pointer())
+			if c, ok := e.(*callExpr); ok {
+				list = append(list, c.unicode)
 			}
 			return false
 		})
 		return list
 	}
 
-	return sameExpr(a, b) && slices.Equal(implementations(a), implementations(b))
+	return sameExpr(a, b) && slices.Equal(collations(a), collations(b))
 }
 
 // termFinder extracts the terms of conditions on one table.

@@ -1,0 +1,130 @@
+package query
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/server/sql/function"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/syscat"
+)
+
+// All collations sort by code point. They differ only in a database with Unicode case conversion, where every collation
+// except "default" limits case conversion and character classes to ASCII.
+
+// collation is the collation of an expression. If the operands of an expression differ, the highest one applies.
+type collation byte
+
+const (
+	implicitDefault collation = iota
+	implicitC                 // A column, a domain or the type name has the collation "C".
+	explicitDefault           // A COLLATE clause names "default".
+	explicitC
+)
+
+func (c collation) isC() bool { return c == implicitC || c == explicitC }
+
+// bindUnicode switches a call to the implementation that follows the database's LC_CTYPE, unless its arguments have the
+// collation "C".
+func (a *analyzer) bindUnicode(c *callExpr) {
+	if impl := function.FindUnicode(c.Fn); impl != nil && !a.commonCollation(c.args...).isC() {
+		c.impl, c.unicode = impl, true
+	}
+}
+
+// givesCollationC reports whether a column that holds the given expressions has the collation "C". It is false in a
+// database where that makes no difference.
+func (a *analyzer) givesCollationC(list ...expr) bool {
+	return a.s != nil && a.s.Database().UnicodeCase() && a.commonCollation(list...).isC()
+}
+
+// commonCollation returns the collation that applies to some operands. They may be nil.
+func (a *analyzer) commonCollation(operands ...expr) (c collation) {
+	for _, e := range operands {
+		if e != nil {
+			c = max(c, a.collationOf(e))
+		}
+	}
+	return c
+}
+
+// collationOf returns the collation of an expression (assign_collations_walker). Only strings and arrays pass it on.
+func (a *analyzer) collationOf(e expr) collation {
+	if c, ok := a.collations[e]; ok {
+		return c
+	}
+
+	t := e.typ()
+	switch {
+	case t == pgtypes.Name:
+		return max(implicitC, a.operandsCollation(e))
+	case !isCollatedString(t) && category(t) != 'A':
+		return implicitDefault
+	case !a.ignoresDeclaredCollations && a.declaresCollationC(e):
+		return implicitC
+	}
+
+	return a.operandsCollation(e)
+}
+
+// operandsCollation returns the collation that an expression gets from its operands.
+func (a *analyzer) operandsCollation(e expr) (c collation) {
+	switch n := e.(type) {
+	case *caseExpr:
+		for _, w := range n.whens {
+			c = max(c, a.collationOf(w.result))
+		}
+		return max(c, a.commonCollation(n.els))
+	case *letExpr:
+		return a.collationOf(n.body)
+	case *groupExpr:
+		return a.collationOf(n.orig)
+	case *outerAggExpr:
+		return a.collationOf(n.agg)
+	case *aggExpr:
+		return a.commonCollation(slices.Concat(n.direct, n.args)...)
+	case *windowExpr:
+		if n.call.agg != nil {
+			return a.collationOf(n.call.agg)
+		}
+		return a.commonCollation(n.call.args...)
+	}
+
+	visitChildren(e, func(operand *expr) { c = max(c, a.commonCollation(*operand)) })
+	return c
+}
+
+// declaresCollationC reports whether an expression is a column or a subquery with the collation "C", or a cast to a
+// domain with that collation.
+func (a *analyzer) declaresCollationC(e expr) bool {
+	declared := engine.Column{}
+	switch n := e.(type) {
+	case *sublinkExpr:
+		return n.compare == nil && (n.kind == parser.SubLinkExpr || n.kind == parser.SubLinkArray) && n.q.cols[0].collatedC
+	case *domainExpr:
+		declared.Domain = engine.OID(n.domain)
+	case *columnExpr:
+		if n.collatedC {
+			return true
+		}
+		if t, ok := a.s.Database().TableByOID(engine.OID(n.tableOID)); ok && t.ColumnAt(n.attnum) != nil {
+			declared = *t.ColumnAt(n.attnum)
+		}
+	}
+
+	oid := syscat.ColumnCollation(a.s, &declared)
+	return oid != 0 && oid != syscat.TypeCollation(pgtypes.Text)
+}
+
+// noteCollation records the COLLATE clause of an expression.
+func (a *analyzer) noteCollation(e expr, c collation) {
+	if a.collations == nil {
+		a.collations = map[expr]collation{}
+	}
+	a.collations[e] = c
+}
+
+// needsCollate reports whether a COLLATE clause can affect the result of an analyzed expression. Deparsed text lacks
+// the clause, so the expression must then be stored as written.
+func (a *analyzer) needsCollate() bool { return a.collations != nil && a.s.Database().UnicodeCase() }
