@@ -44,6 +44,7 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	durable := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()}).DSN()
 
 	const add, index = "BEGIN; ALTER TYPE e ADD VALUE 'b' BEFORE 'c'; ", "CREATE INDEX i ON t (s); "
+	const gin = "CREATE TABLE g (a text[], b varchar[]); CREATE INDEX ON g USING gin (a); "
 	scripts := []string{
 		add + "ALTER TABLE t ALTER e SET DEFAULT 'b'",
 		add + "INSERT INTO t (id, e) SELECT g, 'b' FROM generate_series(1, 3) g",
@@ -59,7 +60,7 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		"BEGIN; SAVEPOINT s; ALTER TYPE e ADD VALUE 'b'; ROLLBACK TO s; CREATE TYPE n AS ENUM ('a', 'b'); SELECT enum_range(NULL::n)",
 
 		index + "INSERT INTO t (s) VALUES (noise(2692))",
-		index + "INSERT INTO t (s) VALUES (noise(2780))",
+		index + "INSERT INTO t (s) VALUES (noise(2740))",
 		index + "INSERT INTO t (s) VALUES (noise(9000))",
 		index + "INSERT INTO t (s) VALUES (repeat('abc', 20000))",
 		index + "INSERT INTO t (s) VALUES (repeat(noise(1000), 4))",
@@ -71,6 +72,14 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		"CREATE INDEX ON t (id) INCLUDE (s); INSERT INTO t (s) VALUES (noise(2780))",
 		"CREATE INDEX ON t (id) INCLUDE (s); INSERT INTO t (s) VALUES (noise(2688))",
 		"CREATE INDEX ON t (s) WHERE id > 1; CREATE INDEX ON t (md5(s)); CREATE INDEX ON t USING hash (s); INSERT INTO t (s) VALUES (noise(3000))",
+		index + "INSERT INTO t (s) VALUES (translate(noise(3200), 'abcdef', '012345'))",
+		index + "INSERT INTO t (s) VALUES (translate(noise(6000), '0123456789abcdef', 'acgtacgtacgtacgt'))",
+
+		gin + "INSERT INTO g VALUES (ARRAY[NULL, noise(2700), noise(2699), repeat('a', 9000)], NULL), (NULL, '{}')",
+		gin + "INSERT INTO g (a) VALUES (ARRAY['a', noise(2800)])",
+		gin + "INSERT INTO g (a) VALUES (ARRAY[noise(9000)])",
+		gin + "INSERT INTO g (b) VALUES (ARRAY[noise(2800)]); CREATE INDEX ON g USING gin (a, b)",
+		"CREATE TABLE g (j jsonb); CREATE INDEX ON g USING gin (j); INSERT INTO g VALUES (to_jsonb(noise(9000)))",
 
 		"CREATE INDEX ON t ((s::int)); INSERT INTO t (s) VALUES ('x')",
 		"INSERT INTO t (s) VALUES ('x'); CREATE INDEX ON t ((s::int))",

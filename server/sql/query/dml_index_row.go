@@ -1,7 +1,6 @@
 package query
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"seqd/engine"
@@ -15,12 +14,12 @@ import (
 // These sizes in bytes describe PostgreSQL's index rows, with its default page size.
 const (
 	maxBtreeRow   = 2704
+	maxGINRow     = 2712
 	maxIndexRow   = 8191 // A larger row gets another message.
 	indexRowHead  = 8
 	nullBitmap    = 8
 	maxShortValue = 126 // A value up to this length has a header of one byte, and is not aligned.
 	longValueHead = 4
-	minCompressed = 510 // An index compresses a value only if it is larger than this, including its header.
 )
 
 // isString reports whether the size of a type's values is the length of their text.
@@ -28,12 +27,15 @@ func isString(t pgtypes.OID) bool {
 	return t == pgtypes.Text || t == pgtypes.Varchar || t == pgtypes.BPChar || t == pgtypes.Bytea || pgtypes.IsCitext(t)
 }
 
+func isStringArray(t pgtypes.OID) bool { return isString(pgtypes.ElemOf(t)) }
+
 // hasLimits reports whether checkRow can find a fault. It leaves out user-defined functions, which must run only once.
 func (k *indexKey) hasLimits() bool {
 	includesString := slices.ContainsFunc(k.index.Include, func(n int16) bool {
 		return isString(k.rel.columns[k.rel.place(n)].Type)
 	})
-	return k.functions == nil && (k.mayFail || includesString || slices.ContainsFunc(k.types, isString))
+	hasEntries := k.index.Method == "gin" && slices.ContainsFunc(k.types, isStringArray)
+	return k.functions == nil && (k.mayFail || includesString || hasEntries || slices.ContainsFunc(k.types, isString))
 }
 
 // checkIndexRows calls checkRow for the row in the table's frame. If that replaces the row old, it skips the indexes
@@ -70,6 +72,8 @@ func (k *indexKey) checkRow(f *frame) error {
 		return nil
 	case err != nil:
 		return err
+	case !out && k.index.Method == "gin":
+		return k.checkEntries(f, values)
 	case out || k.index.Method != "btree":
 		return nil
 	}
@@ -81,23 +85,65 @@ func (k *indexKey) checkRow(f *frame) error {
 		types = append(types, k.rel.columns[at].Type)
 	}
 
-	if indexRowSize(values, types, func(text string) int { return len(text) }) <= maxBtreeRow {
-		return nil
-	}
-
-	// The message has the size with the default method. No other compression must make the row fit either.
-	switch size := indexRowSize(values, types, leastWithPglz); {
-	case indexRowSize(values, types, leastCompressed) <= maxBtreeRow:
+	switch size := oversized(values, types, maxBtreeRow); {
+	case size == 0:
 		return nil
 	case size > maxIndexRow:
-		return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
-			"index row requires %d bytes, maximum size is %d", size, maxIndexRow))
+		return f.Tolerate(errIndexRowSize(size))
 	default:
 		err := sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
 			"index row size %d exceeds btree version 4 maximum %d for index \"%s\"", size, maxBtreeRow, k.index.Name)
 		return f.Tolerate(err.WithHint("Values larger than 1/3 of a buffer page cannot be indexed.\n" +
 			"Consider a function index of an MD5 hash of the value, or use full text indexing."))
 	}
+}
+
+// checkEntries is the part of checkRow for a GIN index, which has a row for each element of an array.
+func (k *indexKey) checkEntries(f *frame, keys []value) error {
+	for i, key := range keys {
+		if key.IsNull() || !isStringArray(k.types[i]) {
+			continue
+		}
+
+		for _, element := range key.Array().Elems {
+			if len(element.Text()) < maxGINRow/2 {
+				continue
+			}
+			if err := f.Interrupted(); err != nil {
+				return err
+			}
+
+			values, types := []value{pgtypes.NewInt(int64(i)), element}, []pgtypes.OID{pgtypes.Int2, pgtypes.Text}
+			if len(keys) == 1 { // The row then lacks the number of the column.
+				values, types = values[1:], types[1:]
+			}
+
+			switch size := oversized(values, types, maxGINRow); {
+			case size > maxIndexRow:
+				return f.Tolerate(errIndexRowSize(size))
+			case size > 0:
+				return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+					"index row size %d exceeds maximum %d for index \"%s\"", size, maxGINRow, k.index.Name))
+			}
+		}
+	}
+
+	return nil
+}
+
+// oversized returns 0 unless an index row is certain to exceed limit with every method of compression. It then returns
+// a lower bound for the size with the default method.
+func oversized(values []value, types []pgtypes.OID, limit int) int {
+	if indexRowSize(values, types, func(text string) int { return len(text) }) <= limit ||
+		indexRowSize(values, types, leastCompressed) <= limit {
+		return 0
+	}
+	return indexRowSize(values, types, leastWithPglz)
+}
+
+func errIndexRowSize(size int) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+		"index row requires %d bytes, maximum size is %d", size, maxIndexRow)
 }
 
 // omits reports whether PostgreSQL leaves the row in f out of a partial index before it reaches an error. Unlike the
@@ -178,56 +224,3 @@ func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) 
 }
 
 func alignUp(size, unit int) int { return (size + unit - 1) / unit * unit }
-
-// leastWithPglz returns a lower bound for the size of a string after an index has compressed it with the
-// default method.
-func leastWithPglz(text string) int {
-	if longValueHead+len(text) <= minCompressed {
-		return len(text)
-	}
-
-	literals, _ := repetitions(text)
-	return pglzSize(len(text), literals)
-}
-
-// leastCompressed returns a lower bound for the size of a string with either method. It applies to short strings too,
-// because an index keeps the compression that a value has in a table. In lz4, a repetition costs three bytes, and the
-// header four.
-func leastCompressed(text string) int {
-	literals, runs := repetitions(text)
-	return min(pglzSize(len(text), literals), literals+3*runs+4)
-}
-
-// pglzSize returns a lower bound for the size of a string with the given length and number of literal bytes. Each
-// literal costs nine bits, and the string is stored unchanged unless it shrinks by a quarter.
-func pglzSize(length, literals int) int {
-	if least := literals * 9 / 8; least < length*3/4 {
-		return least
-	}
-	return length
-}
-
-// repetitions divides a string into runs that a compression could replace, and literal bytes. Both of PostgreSQL's
-// methods replace only four or more bytes that have occurred before. A collision of hashes, or an unexamined end, only
-// lowers the bounds that follow from the result.
-func repetitions(text string) (literals, runs int) {
-	const least, examined, hashBits = 4, 16 << 10, 19
-	var seen [1 << hashBits / 64]uint64
-	repeatedUntil := -1
-	for i := 0; i+least <= min(len(text), examined); i++ {
-		hash := binary.LittleEndian.Uint32([]byte(text[i:i+least])) * 2654435761 >> (32 - hashBits)
-		if seen[hash/64]>>(hash%64)&1 == 1 {
-			if i > repeatedUntil {
-				runs++
-			}
-			repeatedUntil = i + least
-		}
-
-		seen[hash/64] |= 1 << (hash % 64)
-		if i >= repeatedUntil {
-			literals++
-		}
-	}
-
-	return literals, runs
-}
