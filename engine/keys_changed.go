@@ -1,6 +1,8 @@
 package engine
 
-// OwnKeyChanges tells a statement which keys and requests its transaction had changed when the statement began. The
+import "hash/maphash"
+
+// OwnKeyChanges holds the keys and requests that a transaction had changed when one of its statements began. The
 // zero value has no changes.
 type OwnKeyChanges struct {
 	index *keyChangeIndex
@@ -32,10 +34,23 @@ type KeyChange struct {
 }
 
 // keyChangeIndex finds a transaction's changes to keys. It only grows, so that older statements can keep using it.
+//
+// It holds only hashes, so that its size is similar to what the changes count toward RowUsage.Written. A collision of
+// 64 bits could make Has report a change wrongly, but never hides one.
 type keyChangeIndex struct {
-	first map[KeyChange]int // the first element of Tx.KeyChanges that has each change
-	moved []OID             // the sequences with a load or a skip
-	read  int               // the number of elements that the index covers
+	first map[keyChangeHash]int32 // the first element of Tx.KeyChanges that has each change
+	moved []OID                   // the sequences with a load or a skip
+	read  int                     // the number of elements that the index covers
+}
+
+// keyChangeHash is an array because a uint64 would add padding to each entry of a map.
+type keyChangeHash [2]uint32
+
+var keyChangeSeed = maphash.MakeSeed()
+
+func (c KeyChange) hash() keyChangeHash {
+	h := maphash.Comparable(keyChangeSeed, c)
+	return keyChangeHash{uint32(h), uint32(h >> 32)}
 }
 
 // OwnKeyChanges returns the changes that the transaction has made so far. It reads each change only once. The receiver
@@ -45,7 +60,7 @@ func (t *Tx) OwnKeyChanges() OwnKeyChanges {
 		return OwnKeyChanges{}
 	}
 	if t.keyIndex == nil {
-		t.keyIndex = &keyChangeIndex{first: map[KeyChange]int{}}
+		t.keyIndex = &keyChangeIndex{first: map[keyChangeHash]int32{}}
 	}
 
 	t.openKeys = nil // An element must not grow after it has been read.
@@ -61,11 +76,12 @@ func (t *Tx) OwnKeyChanges() OwnKeyChanges {
 func (x *keyChangeIndex) add(c *ChangeKeys) {
 	note := func(change KeyChange) {
 		change.Sequence = c.Sequence
-		if _, ok := x.first[change]; ok {
+		hash := change.hash()
+		if _, ok := x.first[hash]; ok {
 			return
 		}
 
-		x.first[change] = x.read
+		x.first[hash] = int32(x.read)
 		if change.AnyKey && change.Kind != RequestLoaded {
 			x.moved = append(x.moved, c.Sequence)
 		}
@@ -102,8 +118,8 @@ func (o OwnKeyChanges) Has(c KeyChange) bool {
 	if o.count == 0 {
 		return false
 	}
-	at, ok := o.index.first[c]
-	return ok && at < o.count
+	at, ok := o.index.first[c.hash()]
+	return ok && int(at) < o.count
 }
 
 // Moved returns a list that includes every sequence whose keys the transaction had loaded or skipped. The caller must
