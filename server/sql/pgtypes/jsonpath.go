@@ -61,8 +61,8 @@ type pathExpr struct {
 	number     bool   // The text is only a numeric literal.
 }
 
-// jsonpathParser reads a jsonpath. It lacks some rare syntax, such as comments, so it cannot tell whether PostgreSQL
-// would reject a text that it rejects. Its methods throw their errors (see meter.Throw).
+// jsonpathParser reads a jsonpath. It lacks some rare syntax, such as comments, so PostgreSQL may accept a text
+// that it rejects. Its methods throw their errors (see meter.Throw).
 type jsonpathParser struct {
 	m                   *meter.Meter
 	input, token, rest  string
