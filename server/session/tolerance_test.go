@@ -51,6 +51,8 @@ func TestDumpOfRejectedDefinitions(t *testing.T) {
 	for _, c := range []struct{ definition, check, want string }{
 		{"CREATE INDEX i ON public.t ((s::int))", "SELECT pg_get_indexdef('i'::regclass)", "(s)::integer"},
 		{"CREATE UNIQUE INDEX i ON public.t (s bpchar_ops)", "SELECT pg_get_indexdef('i'::regclass)", "bpchar_ops"},
+		{"ALTER TABLE public.t ADD r regrole DEFAULT 'postgres'",
+			"ALTER TABLE t ADD CHECK (s <> ''); SELECT r::text || '!' FROM t", "postgres!"},
 		{"CREATE INDEX i ON public.t USING gist (j)", "SELECT pg_get_indexdef('i'::regclass)", "gist (j)"},
 		{"ALTER TABLE public.t ADD FOREIGN KEY (id) REFERENCES public.p",
 			"SELECT conname FROM pg_constraint WHERE contype = 'f'", "t_id_fkey"},

@@ -24,8 +24,8 @@
 //
 //   - Indexes exist only in memory, and each is built when a query first needs it. They serve equality, ranges,
 //     LIKE 'prefix%', min, max and ORDER BY with LIMIT. Queries never use an index that calls a user-defined function.
-//   - An oversized index row is accepted if its size comes from jsonb, an array or a user-defined function, or if
-//     PostgreSQL might compress it.
+//   - An oversized index row is accepted if its size comes from jsonb, hstore, a user-defined function or an array in a
+//     B-tree, or if PostgreSQL might compress it with pglz or lz4.
 //   - A cast to an enum label that the same transaction has added is accepted if no row needs it.
 //   - At REPEATABLE READ and SERIALIZABLE, a transaction that converts or fills a column sees the table's newest rows
 //     afterward. If another transaction makes that change, and the affected rows were also updated, a reader can get
@@ -39,8 +39,7 @@
 //     checked before any AFTER trigger fires.
 //   - COPY FROM checks unique constraints for each row, so it can report another error first.
 //   - An expression with a subscript, a row constructor or special syntax is stored and shown as written.
-//   - In a stored expression of a table or a domain, a regclass array constant is shown as ARRAY[…]. A constant of the
-//     types regtype, regproc and regprocedure becomes text with its schema, and does not follow a rename.
+//   - A regnamespace constant in a view or a SQL-standard body does not prevent DROP SCHEMA.
 //   - CREATE TABLE AS runs the writes of its WITH clause before it creates the table, so their triggers cannot use it.
 //   - A stored expression is shown without "pg_catalog." before a built-in function that the search path hides.
 //   - RENAME VALUE does not update the expressions of other sessions' temporary tables.

@@ -3,7 +3,6 @@ package ddl
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -87,24 +86,6 @@ func (c changes) pinSequences(old, o engine.Object) error {
 	}
 
 	return nil
-}
-
-// rejectRoleConstants rejects a new regrole constant, as PostgreSQL does, because nothing would prevent the role from
-// being dropped. An object that already has such constants can keep them.
-func (s *executor) rejectRoleConstants(old, o engine.Object) error {
-	count := func(o engine.Object) (n int) {
-		for _, text := range storedExpressions(o) {
-			n += strings.Count(text, "'::regrole") - strings.Count(text, "'::regrole[]")
-		}
-		return n
-	}
-
-	if count(o) <= count(old) {
-		return nil
-	}
-
-	return s.UnlessSkipping(
-		sqlstate.New(sqlstate.FeatureNotSupported, "constant of the type regrole cannot be used here"))
 }
 
 // defaultRelations returns the relations in the defaults of a domain or a function. o may be nil.

@@ -31,7 +31,8 @@ func NoCollation(s Session, names []string) *sqlstate.Error {
 
 	hint := "Omit COLLATE to sort by code point. For Unicode case conversion, create the database with LOCALE 'C.UTF-8'."
 	if s.Database().UnicodeCase() {
-		hint = `Use COLLATE "default". In this database, it sorts by code point, and converts the case of all Unicode letters.`
+		hint = `Use COLLATE "default". In this database, it sorts by code point, ` +
+			"and converts the case of all Unicode letters."
 	}
 
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).

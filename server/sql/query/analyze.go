@@ -306,12 +306,18 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 		if domain != 0 && slices.ContainsFunc(rows, func(row []expr) bool { return s.a.domainOf(row[i]) != domain }) {
 			domain = 0
 		}
+
+		collation := asDeclared
+		for _, row := range rows {
+			collation = max(collation, s.a.columnCollationOf(row[i]))
+		}
+
 		r.columns = append(r.columns, relColumn{
 			name:      "column" + itoa(i+1),
 			typ:       types[i],
 			typmod:    mods[i],
 			domain:    domain,
-			collatedC: slices.ContainsFunc(rows, func(row []expr) bool { return s.a.givesCollationC(row[i]) }),
+			collation: collation,
 			slot:      base + i,
 		})
 		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, 0)})

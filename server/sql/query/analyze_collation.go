@@ -33,10 +33,21 @@ func (a *analyzer) bindUnicode(c *callExpr) {
 	}
 }
 
-// givesCollationC reports whether a column that holds the given expressions has the collation "C". It is false in a
-// database where that makes no difference.
-func (a *analyzer) givesCollationC(list ...expr) bool {
-	return a.s != nil && a.s.Database().UnicodeCase() && a.commonCollation(list...).isC()
+// columnCollation is the collation of a column of a query.
+type columnCollation byte
+
+const (
+	asDeclared columnCollation = iota // The column has the collation of its table's column, if it has one.
+	computedDefault
+	computedC
+)
+
+// columnCollationOf returns the collation of a column that holds an expression.
+func (a *analyzer) columnCollationOf(e expr) columnCollation {
+	if a.collationOf(e).isC() {
+		return computedC
+	}
+	return computedDefault
 }
 
 // commonCollation returns the collation that applies to some operands. They may be nil.
@@ -76,6 +87,8 @@ func (a *analyzer) operandsCollation(e expr) (c collation) {
 			c = max(c, a.collationOf(w.result))
 		}
 		return max(c, a.commonCollation(n.els))
+	case *cellExpr:
+		return n.collation
 	case *letExpr:
 		return a.collationOf(n.body)
 	case *groupExpr:
@@ -101,12 +114,13 @@ func (a *analyzer) declaresCollationC(e expr) bool {
 	declared := engine.Column{}
 	switch n := e.(type) {
 	case *sublinkExpr:
-		return n.compare == nil && (n.kind == parser.SubLinkExpr || n.kind == parser.SubLinkArray) && n.q.cols[0].collatedC
+		return n.compare == nil && (n.kind == parser.SubLinkExpr || n.kind == parser.SubLinkArray) &&
+			n.q.cols[0].collation == computedC
 	case *domainExpr:
 		declared.Domain = engine.OID(n.domain)
 	case *columnExpr:
-		if n.collatedC {
-			return true
+		if n.collation != asDeclared || n.tableOID == 0 { // A query without tables must not read the catalog.
+			return n.collation == computedC
 		}
 		if t, ok := a.s.Database().TableByOID(engine.OID(n.tableOID)); ok && t.ColumnAt(n.attnum) != nil {
 			declared = *t.ColumnAt(n.attnum)

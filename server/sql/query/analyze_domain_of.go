@@ -244,7 +244,7 @@ func (c Column) Definition(s namespace.Session) engine.Column {
 	}
 
 	d := engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod, Domain: engine.OID(c.Domain)}
-	if c.collatedC && c.Domain == 0 && syscat.TypeCollation(c.Type) == syscat.TypeCollation(pgtypes.Text) {
+	if c.collation == computedC && c.Domain == 0 && syscat.TypeCollation(c.Type) == syscat.TypeCollation(pgtypes.Text) {
 		d.Collation = engine.OID(syscat.CollationNamed("C"))
 	}
 

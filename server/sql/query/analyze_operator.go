@@ -242,6 +242,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	}
 
 	cell := &cellExpr{info: typed(actual[1], right.pos()), slot: s.a.newCell(), xmin: isXmin(right)}
+	cell.collation = s.a.collationOf(right)
 	c := &callExpr{
 		info: typed(pgtypes.Bool, at),
 		Call: function.Call{Fn: found.Func},

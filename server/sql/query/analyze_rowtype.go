@@ -270,7 +270,7 @@ func columnsOf(q *query, slot int) []relColumn {
 			slot:      slot + i,
 			tableOID:  uint32(c.TableOID),
 			attnum:    c.Attnum,
-			collatedC: c.collatedC,
+			collation: c.collation,
 		}
 		if q.shapes != nil {
 			out[i].shape = q.shapes[i]

@@ -76,7 +76,7 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			typ:       typ,
 			typmod:    mod,
 			domain:    domain,
-			collatedC: q.left.cols[i].collatedC || q.right.cols[i].collatedC,
+			collation: max(q.left.cols[i].collation, q.right.cols[i].collation),
 			slot:      base + i,
 		})
 		q.left.cols[i].Type = typ

@@ -46,7 +46,7 @@ func (t *targetList) finish(a *analyzer, q *query) {
 		}
 
 		c := Column{Name: item.name, Type: item.e.typ(), Typmod: item.e.typmod(), Domain: a.domainOf(item.e)}
-		c.collatedC = a.givesCollationC(item.e)
+		c.collation = a.columnCollationOf(item.e)
 		if v, ok := item.e.(*columnExpr); ok {
 			c.TableOID = engine.OID(v.tableOID)
 			c.Attnum = v.attnum

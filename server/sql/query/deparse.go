@@ -549,9 +549,9 @@ func (d *deparser) valueOf(c *constExpr) value {
 		objects = c.v.Array().Elems
 	}
 
-	isUsers := func(v value) bool { return !v.IsNull() && isUserObject(d.s.Database(), typ, engine.OID(v.OID())) }
+	byOID := func(v value) bool { return !v.IsNull() && needsOID(d.s.Database(), typ, engine.OID(v.OID())) }
 	switch {
-	case slices.ContainsFunc(objects, isUsers):
+	case slices.ContainsFunc(objects, byOID):
 		return namespace.WithoutNames(c.t, c.v)
 	case d.markObjects:
 		return namespace.WithNames(d.s, c.t, c.v)
@@ -569,8 +569,8 @@ func namesObject(t pgtypes.OID) bool {
 	return false
 }
 
-// isUserObject reports whether a value of a type for which namesObject is true names an object that can be renamed.
-func isUserObject(db *engine.Database, typ pgtypes.OID, oid engine.OID) (ok bool) {
+// needsOID reports whether a value of a type for which namesObject is true must be stored as an OID.
+func needsOID(db *engine.Database, typ pgtypes.OID, oid engine.OID) (ok bool) {
 	switch typ {
 	case pgtypes.Regclass:
 		_, ok = db.RelationByOID(oid)
@@ -583,6 +583,7 @@ func isUserObject(db *engine.Database, typ pgtypes.OID, oid engine.OID) (ok bool
 		ok = true
 	default:
 		_, ok = db.FunctionByOID(oid)
+		ok = ok || (typ == pgtypes.Regproc && oid < engine.FirstNormalObjectID) // The name can be ambiguous.
 	}
 
 	return ok

@@ -127,7 +127,7 @@ func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err 
 				typ:       pgtypes.OID(own.Type),
 				typmod:    own.Typmod,
 				domain:    s.a.domainOf(item.e),
-				collatedC: s.a.givesCollationC(item.e),
+				collation: s.a.columnCollationOf(item.e),
 				tableOID:  uint32(l.t.OID),
 				attnum:    int16(len(columns) + 1),
 			}
