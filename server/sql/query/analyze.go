@@ -308,17 +308,20 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 		}
 
 		var from provenance
+		collation := asDeclared
 		for _, row := range rows {
 			from |= provenanceOf(row[i])
+			collation = max(collation, s.a.columnCollationOf(row[i]))
 		}
 
 		r.columns = append(r.columns, relColumn{
-			name:   "column" + itoa(i+1),
-			typ:    types[i],
-			typmod: mods[i],
-			domain: domain,
-			slot:   base + i,
-			from:   from,
+			name:      "column" + itoa(i+1),
+			typ:       types[i],
+			typmod:    mods[i],
+			domain:    domain,
+			slot:      base + i,
+			from:      from,
+			collation: collation,
 		})
 		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, 0)})
 	}

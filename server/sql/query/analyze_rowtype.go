@@ -263,14 +263,15 @@ func columnsOf(q *query, slot int) []relColumn {
 	out := make([]relColumn, len(q.cols))
 	for i, c := range q.cols {
 		out[i] = relColumn{
-			name:     c.Name,
-			typ:      c.Type,
-			typmod:   c.Typmod,
-			domain:   c.Domain,
-			slot:     slot + i,
-			tableOID: uint32(c.TableOID),
-			attnum:   c.Attnum,
-			from:     q.provenance(i),
+			name:      c.Name,
+			typ:       c.Type,
+			typmod:    c.Typmod,
+			domain:    c.Domain,
+			slot:      slot + i,
+			tableOID:  uint32(c.TableOID),
+			attnum:    c.Attnum,
+			from:      q.provenance(i),
+			collation: c.collation,
 		}
 		if q.shapes != nil {
 			out[i].shape = q.shapes[i]

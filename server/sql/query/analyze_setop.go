@@ -77,12 +77,13 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 		}
 
 		r.columns = append(r.columns, relColumn{
-			name:   q.left.cols[i].Name,
-			typ:    typ,
-			typmod: mod,
-			domain: domain,
-			slot:   base + i,
-			from:   from,
+			name:      q.left.cols[i].Name,
+			typ:       typ,
+			typmod:    mod,
+			domain:    domain,
+			slot:      base + i,
+			from:      from,
+			collation: max(q.left.cols[i].collation, q.right.cols[i].collation),
 		})
 		q.left.cols[i].Type = typ
 		q.right.cols[i].Type = typ
