@@ -152,7 +152,7 @@ func (v *draft) link(o Object) {
 		o.eachDependency(func(relation OID) { v.d.defaults.add(relation, o.OID) }, func(table OID) {
 			v.d.references.add(table, o.OID)
 		})
-		o.eachConditionRelation(func(seq OID) { v.d.defaults.add(seq, o.OID) })
+		o.eachConditionRelation(func(relation OID) { v.d.defaults.add(relation, o.OID) })
 		for _, u := range o.viewUses() {
 			v.d.viewed.add(u.OID, o.OID)
 		}
@@ -194,7 +194,7 @@ func (v *draft) unlink(o Object) {
 		o.eachDependency(func(relation OID) { v.d.defaults.remove(relation, o.OID) }, func(table OID) {
 			v.d.references.remove(table, o.OID)
 		})
-		o.eachConditionRelation(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
+		o.eachConditionRelation(func(relation OID) { v.d.defaults.remove(relation, o.OID) })
 		for _, u := range o.viewUses() {
 			v.d.viewed.remove(u.OID, o.OID)
 		}

@@ -3,11 +3,11 @@ package engine
 import "fmt"
 
 // A dump creates its sequences first, and sets their positions last. If its load stops in between, a sequence would
-// start again at START. Each sequence therefore has a marker from its creation until the dump sets its position. Package
-// partial in server/session decides when the marker suspends the sequence.
+// start again at START. Each sequence therefore has a marker from its creation until the dump sets its position.
+// Package partial in server/session decides when the marker suspends the sequence.
 
-// Unpositioned is the state of a sequence that a dump has created, but whose position it has not set. The zero value has
-// no effect, and is what the load of a schema leaves.
+// Unpositioned is the state of a sequence that a dump has created, but whose position it has not set. The zero value
+// has no effect, and is what the load of a schema leaves.
 type Unpositioned struct {
 	// Loader is the session that may still set the position. It clears this field before it closes, so if it is gone,
 	// the load was interrupted.

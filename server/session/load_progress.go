@@ -106,8 +106,8 @@ func (p loadProgress) closingStage(requested bool) partial.Stage {
 	return partial.Interrupted
 }
 
-// failLoad is called with each error that the client receives. The client may stop there, so the sequences are suspended
-// before it sees the error. Whether the load continues another one is decided by its first error.
+// failLoad is called with each error that the client receives. The client may stop there, so the sequences are
+// suspended before it sees the error. Whether the load continues another one is decided by its first error.
 func (s *state) failLoad(err error) {
 	if !s.isLoading() || s.loadState().progress.failed {
 		return

@@ -69,7 +69,8 @@ func (a *analyzer) bindWritten(written string, l *level) (string, error) {
 		case *parser.TypeCast:
 			bindCast(a.s, x, edits)
 		case *parser.ColumnRef:
-			// A column loses its qualifier, because the table can be renamed. A trigger's level has OLD and NEW instead.
+			// A column loses its qualifier, because the table can be renamed. A trigger's level has OLD and NEW
+			// instead.
 			if x.Star || len(x.Fields) == 1 || len(l.names) != 1 {
 				return
 			}

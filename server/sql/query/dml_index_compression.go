@@ -83,8 +83,8 @@ func matchEnds(text string) []int32 {
 func leastBits(ends []int32, literal, match, longRun int32) int {
 	const long, never = 15, 1 << 30
 
-	// These hold the cost from each position to the end: if a match begins there, if anything does, and if the length of
-	// the current run has been paid for.
+	// These hold the cost from each position to the end: if a match begins there, if anything does, and if the length
+	// of the current run has been paid for.
 	n := len(ends)
 	atMatch, best, inRun := make([]int32, n+long), make([]int32, n+long), make([]int32, n+long)
 	for i := n - 1; i >= 0; i-- {
