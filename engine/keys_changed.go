@@ -1,6 +1,9 @@
 package engine
 
-import "hash/maphash"
+import (
+	"fmt"
+	"hash/fnv"
+)
 
 // OwnKeyChanges holds the keys and requests that a transaction had changed when one of its statements began. The
 // zero value has no changes.
@@ -44,13 +47,12 @@ type keyChangeIndex struct {
 }
 
 // keyChangeHash is an array because a uint64 would add padding to each entry of a map.
-type keyChangeHash [2]uint32
+type keyChangeHash [8]byte
 
-var keyChangeSeed = maphash.MakeSeed()
-
-func (c KeyChange) hash() keyChangeHash {
-	h := maphash.Comparable(keyChangeSeed, c)
-	return keyChangeHash{uint32(h), uint32(h >> 32)}
+func (c KeyChange) hash() (sum keyChangeHash) {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%d %d %t %t %s\x00%s", c.Kind, c.Sequence, c.AnyKey, c.AnyRequest, c.Key, c.Request)
+	return keyChangeHash(h.Sum(sum[:0]))
 }
 
 // OwnKeyChanges returns the changes that the transaction has made so far. It reads each change only once. The receiver
