@@ -12,6 +12,7 @@ import (
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
+	"seqd/server/sql/syscat"
 )
 
 // serials maps the serial pseudo-types of CREATE TABLE to the types that the columns actually get.
@@ -122,6 +123,10 @@ func (k *columnMaker) setCollation(d *parser.TableColumn) error {
 	coll, err := namespace.ResolveCollation(d.Collation, pgtypes.OID(k.c.Type), k.s.Evaluator())
 	if err != nil {
 		return err.At(int(d.CollatePos))
+	}
+
+	if coll == 0 && syscat.ColumnCollation(k.s.Evaluator(), &k.c) != 0 { // The clause overrides the column's domain.
+		coll = syscat.TypeCollation(pgtypes.OID(k.c.Type))
 	}
 
 	k.c.Collation = coll

@@ -33,6 +33,24 @@ func (a *analyzer) bindUnicode(c *callExpr) {
 	}
 }
 
+// unicodeCalls lists for each call in some expressions whether bindUnicode has switched it. They may be nil.
+func unicodeCalls(exprs ...expr) (list []bool) {
+	note := func(e expr) bool {
+		if c, ok := e.(*callExpr); ok {
+			list = append(list, c.unicode)
+		}
+		return false
+	}
+
+	for _, e := range exprs {
+		if e != nil {
+			anyExpr(e, note)
+		}
+	}
+
+	return list
+}
+
 // columnCollation is the collation of a column of a query.
 type columnCollation byte
 
@@ -60,7 +78,8 @@ func (a *analyzer) commonCollation(operands ...expr) (c collation) {
 	return c
 }
 
-// collationOf returns the collation of an expression (assign_collations_walker). Only strings and arrays pass it on.
+// collationOf returns the collation of an expression (assign_collations_walker). Only strings and their arrays pass
+// it on.
 func (a *analyzer) collationOf(e expr) collation {
 	if c, ok := a.collations[e]; ok {
 		return c
@@ -70,7 +89,7 @@ func (a *analyzer) collationOf(e expr) collation {
 	switch {
 	case t == pgtypes.Name:
 		return max(implicitC, a.operandsCollation(e))
-	case !isCollatedString(t) && category(t) != 'A':
+	case !isCollatedString(t) && syscat.TypeCollation(t) == 0:
 		return implicitDefault
 	case !a.ignoresDeclaredCollations && a.declaresCollationC(e):
 		return implicitC

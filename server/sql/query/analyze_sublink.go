@@ -102,6 +102,9 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 	for i, c := range e.q.cols {
 		cell := &cellExpr{info: info{t: c.Type, mod: c.Typmod, at: n.Pos}, slot: s.a.newCell()}
 		cell.from = e.q.provenance(i)
+		if c.collation == computedC {
+			cell.collation = implicitC
+		}
 		e.cells = append(e.cells, cell)
 		right[i] = cell
 	}

@@ -77,17 +77,7 @@ func equivalent(a, b expr) bool {
 		return ok && x.level == y.level && x.slot == y.slot
 	}
 
-	collations := func(e expr) (list []bool) {
-		anyExpr(e, func(e expr) bool {
-			if c, ok := e.(*callExpr); ok {
-				list = append(list, c.unicode)
-			}
-			return false
-		})
-		return list
-	}
-
-	return sameExpr(a, b) && slices.Equal(collations(a), collations(b))
+	return sameExpr(a, b) && slices.Equal(unicodeCalls(a), unicodeCalls(b))
 }
 
 // termFinder extracts the terms of conditions on one table.

@@ -165,7 +165,9 @@ func (k *indexKey) same(x *indexKey) bool {
 
 	return slices.Equal(k.functions, x.functions) && k.database == x.database &&
 		slices.Equal(k.types, x.types) && slices.Equal(k.index.Columns, x.index.Columns) &&
-		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
+		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct &&
+		slices.Equal(unicodeCalls(k.exprs...), unicodeCalls(x.exprs...)) && // A column's collation can have changed.
+		slices.Equal(unicodeCalls(k.where), unicodeCalls(x.where))
 }
 
 // tableIndex is one version of an index. Each entry of tree is a row's key followed by the row's number. The tree is
