@@ -143,6 +143,7 @@ func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 		"ALTER SEQUENCE s OWNED BY t.id\n" + foreign + attach + fails,
 		"ALTER TABLE t ALTER id TYPE e, ALTER id SET DEFAULT 1\n" + foreign +
 			"ALTER TABLE t ALTER id DROP DEFAULT" + fails,
+		foreign + attach + "::int + 10000000",
 		foreign + "ALTER TABLE t ADD n int DEFAULT nextval('s'), ADD m e",
 		"BEGIN; ALTER SEQUENCE s CACHE 1\n" + own + attach + "\nCOMMIT",
 		own + "ALTER SEQUENCE s RESTART\n" + attach + fails +
@@ -160,6 +161,9 @@ func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 	for _, statement := range []string{
 		attach,
 		"ALTER TABLE t ALTER id SET DEFAULT nextval('s'::text)",
+		attach + "::int",
+		attach + "::numeric(9)::int",
+		"ALTER DOMAIN d SET DEFAULT nextval('s')::int",
 		"ALTER TABLE t ALTER id TYPE e",
 		"ALTER SEQUENCE s OWNED BY t.id",
 		"ALTER DOMAIN d SET DEFAULT nextval('s')",

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -51,15 +52,25 @@ func (s *executor) noteFilledTables(seq *engine.Sequence) {
 	}
 }
 
-// effectiveSequence is like defaultSequence for the column with index i, but also considers the default of its domain.
+// nextvalWithCasts matches a stored default that calls nextval, and at most casts the result.
+var nextvalWithCasts = regexp.MustCompile(`^\(*nextval\([^()]*\)(?:\)*::[^-+*/%|:()]+(?:\([0-9,]+\))?)*\)*$`)
+
+// effectiveSequence is like defaultSequence for the column with index i, but also considers casts of the result, and
+// the default of the column's domain.
 func (s *executor) effectiveSequence(db *engine.Database, t *engine.Table, i int) engine.OID {
 	c := &t.Columns[i]
-	if c.Dropped || c.Default != nil || c.Domain == engine.InvalidOID {
-		return s.defaultSequence(c)
+	if c.Dropped || (c.Default == nil && c.Domain == engine.InvalidOID) {
+		return engine.InvalidOID
+	}
+	if d := c.Default; d != nil {
+		if len(d.Sequences) == 1 && nextvalWithCasts.MatchString(strings.Join(d.Pieces, "")) {
+			return d.Sequences[0]
+		}
+		return s.sequenceNamedByDefault(c)
 	}
 
 	text := query.DefaultText(db, t, int16(i+1))
-	if named := engine.RelationsNamed(text); named != nil && text == "nextval("+engine.RelationText(named[0])+")" {
+	if named := engine.RelationsNamed(text); len(named) == 1 && nextvalWithCasts.MatchString(text) {
 		return named[0]
 	}
 
