@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"regexp"
+	"slices"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -11,7 +12,7 @@ import (
 var roleConstant = regexp.MustCompile(`[^']'::regrole(?:$|[^[])`)
 
 // rejectRoleConstants rejects a new regrole constant in a stored expression, as PostgreSQL does, because nothing would
-// prevent the role from being dropped. An object that already has such constants can keep them.
+// prevent the role from being dropped. An object that already has such constants can keep them, and be copied.
 func (s *executor) rejectRoleConstants(old, o engine.Object) error {
 	added := 0
 	for _, text := range storedExpressions(o) {
@@ -25,8 +26,10 @@ func (s *executor) rejectRoleConstants(old, o engine.Object) error {
 		return nil
 	}
 
-	for _, text := range storedExpressions(old) { // These constants can have a name instead of an OID.
-		added -= len(roleConstant.FindAllStringIndex(text, -1))
+	for _, source := range append(slices.Clip(s.copied), old) {
+		for _, text := range storedExpressions(source) { // These constants can have a name instead of an OID.
+			added -= len(roleConstant.FindAllStringIndex(text, -1))
+		}
 	}
 	if added <= 0 {
 		return nil

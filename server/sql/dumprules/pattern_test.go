@@ -75,6 +75,12 @@ func TestGoPatternsLoadOnlyWithSkipping(t *testing.T) {
 	}
 }
 
+func TestLikeCopiesRoleConstants(t *testing.T) {
+	const create = "CREATE TABLE t (r regrole CHECK (r <> 'postgres'::regrole))"
+	runScript(t, leave+create+" => 0A000\nSET check_function_bodies = off"+skipping+create+leave+
+		"CREATE TABLE copy (LIKE t INCLUDING ALL) => CREATE TABLE")
+}
+
 func TestQueriesRejectGoPatterns(t *testing.T) {
 	runScript(t, `
 		SELECT repeat('a', 300) ~ '^.{1,300}$' => 2201B
