@@ -45,9 +45,9 @@ var markerStyles = [...]markerStyle{
 	{ // tern
 		down: regexp.MustCompile(`(?i)--\s*create above / drop below --`),
 	},
-	{ // Several small tools
-		up:    regexp.MustCompile(`(?i)^\s*--\s*up\s*$`),
-		loose: regexp.MustCompile(`(?i)^\s*--\s*down\s*$`),
+	{ // shmig, and several small tools
+		up:    regexp.MustCompile(`(?i)^\s*--[=\s]*up[=\s]*$`),
+		loose: regexp.MustCompile(`(?i)^\s*--[=\s]*down[=\s]*$`),
 	},
 }
 

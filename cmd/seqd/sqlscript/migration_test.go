@@ -39,6 +39,7 @@ func TestDownHalves(t *testing.T) {
 		{1, "\ufeff-- migrate:down transaction:false\nb;\n-- migrate:up\na;"},
 		{3, "-- migrate:up\na\n-- migrate:down\nb"},
 		{1, "-- migrate:down\n-- Up\nb;"},
+		{3, "-- ====  UP  ====\na;\n-- ==== DOWN ====\nb;"},
 		{4, "-- Up Migration\na;\n\n-- Down Migration\n\\i b\n"},
 		{3, "--- up  migration: users\na;\n  -- -- DOWN migrations --\nb;"},
 		{1, "-- Down migration of users\nb;\n-- Up migration of users\na;"},
