@@ -47,7 +47,7 @@
 //     virtual generated column as STORED.
 //   - Several grantors of one role membership share one entry. Of the predefined roles of PostgreSQL 16 to 18, only
 //     pg_maintain has privileges. GRANT ALL does not include MAINTAIN. Dumps omit that privilege.
-//   - The columns ctid and xmin both contain a row number, which changes when the row is updated or rewritten. xmin is
+//   - The columns ctid and xmin derive from a row number, which changes when the row is updated or rewritten. xmin is
 //     rejected where an expression takes it for a transaction ID, but not once a variable, a user-defined function, a
 //     row value or a table holds it.
 //   - REPLICA IDENTITY is ignored, and so are the operator classes of pg_trgm.

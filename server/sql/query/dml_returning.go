@@ -168,7 +168,7 @@ func (c *changer) setSystemColumns(slot int, number uint32) {
 	system := c.f.row[slot:]
 	system[0] = pgtypes.NewInt(int64(c.t.rel.t.OID))
 	copy(system[1:], systemValues[1:])
-	placed(system, number)
+	placed(system, c.t.rel.t.OID, number)
 }
 
 // addReturned evaluates RETURNING for the row in the table's frame. For an update, the caller has already set OLD.

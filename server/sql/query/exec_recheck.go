@@ -92,7 +92,7 @@ func (it *pinnedIterator) next() (bool, error) {
 
 // show puts a version of a table's row into a row of the query that reads the table.
 func (src *relationSource) show(s Session, into []value, row engine.Row) error {
-	placed(into[src.system:], row.Number)
+	placed(into[src.system:], engine.OID(src.rel.OID()), row.Number)
 	into[src.number-1] = pgtypes.NewInt(int64(row.Number))
 	return src.rel.(*heapRelation).decodeFor(s, row, into[src.slot:][:src.width])
 }

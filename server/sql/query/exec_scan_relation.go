@@ -190,7 +190,7 @@ func (it *relationIterator) read() (bool, error) {
 		row[src.system] = pgtypes.NewInt(int64(src.rel.OID()))
 		copy(row[src.system+1:], systemValues[1:])
 		if heap, ok := it.scan.(*heapScan); ok {
-			placed(row[src.system:], heap.number)
+			placed(row[src.system:], heap.r.t.OID, heap.number)
 		}
 	}
 
