@@ -144,6 +144,7 @@ func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 		"ALTER TABLE t ALTER id TYPE e, ALTER id SET DEFAULT 1\n" + foreign +
 			"ALTER TABLE t ALTER id DROP DEFAULT" + fails,
 		foreign + attach + "::int + 10000000",
+		foreign + attach + "::int::bigint << 24",
 		foreign + "ALTER TABLE t ADD n int DEFAULT nextval('s'), ADD m e",
 		"BEGIN; ALTER SEQUENCE s CACHE 1\n" + own + attach + "\nCOMMIT",
 		own + "ALTER SEQUENCE s RESTART\n" + attach + fails +
@@ -162,6 +163,8 @@ func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 		attach,
 		"ALTER TABLE t ALTER id SET DEFAULT nextval('s'::text)",
 		attach + "::int",
+		attach + "::d",
+		"ALTER TABLE t ALTER id SET DEFAULT nextval('s'::text)::int",
 		attach + "::numeric(9)::int",
 		"ALTER DOMAIN d SET DEFAULT nextval('s')::int",
 		"ALTER TABLE t ALTER id TYPE e",

@@ -52,8 +52,9 @@ func (s *executor) noteFilledTables(seq *engine.Sequence) {
 	}
 }
 
-// nextvalWithCasts matches a stored default that calls nextval, and at most casts the result.
-var nextvalWithCasts = regexp.MustCompile(`^\(*nextval\([^()]*\)(?:\)*::[^-+*/%|:()]+(?:\([0-9,]+\))?)*\)*$`)
+// nextvalWithCasts matches a stored default that calls nextval, and at most casts the result. The submatch is the call.
+var nextvalWithCasts = regexp.MustCompile(
+	`^\(*(nextval\((?:\([^()]*\))?[^()]*\))(?:\)*::[\w .\x03]+(?:\([0-9,]+\))?)*\)*$`)
 
 // effectiveSequence is like defaultSequence for the column with index i, but also considers casts of the result, and
 // the default of the column's domain.
@@ -62,19 +63,24 @@ func (s *executor) effectiveSequence(db *engine.Database, t *engine.Table, i int
 	if c.Dropped || (c.Default == nil && c.Domain == engine.InvalidOID) {
 		return engine.InvalidOID
 	}
+
+	var text string
+	var named []engine.OID
 	if d := c.Default; d != nil {
-		if len(d.Sequences) == 1 && nextvalWithCasts.MatchString(strings.Join(d.Pieces, "")) {
-			return d.Sequences[0]
-		}
-		return s.sequenceNamedByDefault(c)
+		text, named = strings.Join(d.Pieces, ""), d.Sequences
+	} else {
+		text = query.DefaultText(db, t, int16(i+1))
+		named = engine.RelationsNamed(text)
 	}
 
-	text := query.DefaultText(db, t, int16(i+1))
-	if named := engine.RelationsNamed(text); len(named) == 1 && nextvalWithCasts.MatchString(text) {
+	switch call := nextvalWithCasts.FindStringSubmatch(text); {
+	case call == nil:
+		return engine.InvalidOID
+	case len(named) == 1:
 		return named[0]
+	default:
+		return s.sequenceNamedByDefault(&engine.Column{Default: &engine.Default{Pieces: call[1:]}})
 	}
-
-	return s.sequenceNamedByDefault(&engine.Column{Default: &engine.Default{Pieces: []string{text}}})
 }
 
 // connection says how closely a sequence is tied to a column.
