@@ -59,7 +59,7 @@ func TestXminIsNoTransactionID(t *testing.T) {
 		SELECT FROM t WHERE to_jsonb(#)::bigint > 5
 		SELECT FROM t WHERE (ARRAY[#])[1] > 5
 		SELECT FROM t WHERE (ROW(n, #)).f2 > 5
-		SELECT FROM t ORDER BY lpad(xmin::text, 10, '0')
+		SELECT FROM t ORDER BY lpad(xmin::text, 10, '0') || n
 		SELECT FROM t ORDER BY (#, n)
 		SELECT FROM t WHERE int8gt(#, 5)
 		SELECT FROM t WHERE text_le(xmin::text, '5')

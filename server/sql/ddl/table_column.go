@@ -125,7 +125,7 @@ func (k *columnMaker) setCollation(d *parser.TableColumn) error {
 		return err.At(int(d.CollatePos))
 	}
 
-	if coll == 0 && syscat.ColumnCollation(k.s.Evaluator(), &k.c) != 0 { // The clause overrides the column's domain.
+	if coll == 0 && syscat.ColumnCollation(k.s.Database(), &k.c) != 0 { // The clause overrides the column's domain.
 		coll = syscat.TypeCollation(pgtypes.OID(k.c.Type))
 	}
 

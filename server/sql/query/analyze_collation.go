@@ -36,8 +36,11 @@ func (a *analyzer) bindUnicode(c *callExpr) {
 // unicodeCalls lists for each call in some expressions whether bindUnicode has switched it. They may be nil.
 func unicodeCalls(exprs ...expr) (list []bool) {
 	note := func(e expr) bool {
-		if c, ok := e.(*callExpr); ok {
-			list = append(list, c.unicode)
+		switch e := e.(type) {
+		case *callExpr:
+			list = append(list, e.unicode)
+		case *arrayOpExpr:
+			list = append(list, e.call.unicode)
 		}
 		return false
 	}
@@ -146,7 +149,7 @@ func (a *analyzer) declaresCollationC(e expr) bool {
 		}
 	}
 
-	oid := syscat.ColumnCollation(a.s, &declared)
+	oid := syscat.ColumnCollation(a.s.Database(), &declared)
 	return oid != 0 && oid != syscat.TypeCollation(pgtypes.Text)
 }
 

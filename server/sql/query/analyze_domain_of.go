@@ -244,8 +244,14 @@ func (c Column) Definition(s namespace.Session) engine.Column {
 	}
 
 	d := engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod, Domain: engine.OID(c.Domain)}
-	if c.collation == computedC && c.Domain == 0 && syscat.TypeCollation(c.Type) == syscat.TypeCollation(pgtypes.Text) {
+	db := s.Database()
+	text := syscat.TypeCollation(pgtypes.Text)
+	switch {
+	case syscat.TypeCollation(c.Type) != text:
+	case c.collation == computedC && c.Domain == 0:
 		d.Collation = engine.OID(syscat.CollationNamed("C"))
+	case c.collation == computedDefault && db.UnicodeCase() && syscat.ColumnCollation(db, &d) != 0:
+		d.Collation = text // It overrides the collation of the domain.
 	}
 
 	return d

@@ -133,9 +133,10 @@ func keepsXmin(fn *builtin.Function, args []expr) bool {
 		return false
 	case 'N': // A count, a length, a position or a hash.
 		return fn.Name == "to_number"
-	case 'S': // A digest, or a string that has other columns too, as in id || '-' || xmin.
-		isOther := func(e expr) bool { return !isXmin(e) && anyExpr(e, isColumn) }
-		return fn.Name != "md5" && !slices.ContainsFunc(args, isOther)
+	case 'S': // A string that begins with another column, as in id || '-' || xmin, has the order of that column.
+		before := args[:slices.IndexFunc(args, isXmin)]
+		return fn.Name != "md5" && fn.Name != "split_part" &&
+			!slices.ContainsFunc(before, func(e expr) bool { return anyExpr(e, isColumn) })
 	case 'U': // A digest, or a JSON document that has other values too.
 		return fn.Result != pgtypes.Bytea && len(args) == 1
 	}

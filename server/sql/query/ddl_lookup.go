@@ -85,7 +85,7 @@ func (s catalogEnv) AnalyzeKey(t *engine.Table, expression string) (syscat.Key, 
 	if syscat.TypeCollation(k.Type) != 0 {
 		anyExpr(e, func(e expr) bool {
 			if c, ok := e.(*columnExpr); ok && t.ColumnAt(c.attnum) != nil {
-				k.Collation = syscat.ColumnCollation(s, t.ColumnAt(c.attnum))
+				k.Collation = syscat.ColumnCollation(s.Database(), t.ColumnAt(c.attnum))
 			}
 			return k.Collation != 0
 		})

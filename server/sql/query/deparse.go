@@ -563,7 +563,8 @@ func (d *deparser) valueOf(c *constExpr) value {
 // namesObject reports whether a value of a type can be the name of an object that a user can rename.
 func namesObject(t pgtypes.OID) bool {
 	switch t {
-	case pgtypes.Regclass, pgtypes.Regtype, pgtypes.Regproc, pgtypes.Regprocedure, pgtypes.Regnamespace, pgtypes.Regrole:
+	case pgtypes.Regclass, pgtypes.Regtype, pgtypes.Regproc, pgtypes.Regprocedure, pgtypes.Regnamespace,
+		pgtypes.Regrole:
 		return true
 	}
 	return false

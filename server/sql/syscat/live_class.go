@@ -341,7 +341,7 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 			identity: c.Identity,
 			dropped:  c.Dropped,
 			computed: c.Generated,
-			coll:     ColumnCollation(env, c),
+			coll:     ColumnCollation(env.Database(), c),
 			acl:      ACL(env.Catalog(), c.ACL),
 		}
 
@@ -417,11 +417,11 @@ var collations = sync.OnceValue(func() map[pgtypes.OID]engine.OID {
 })
 
 // ColumnCollation returns the collation that a column or its domain declares, or 0 if neither does.
-func ColumnCollation(env Env, c *engine.Column) engine.OID {
+func ColumnCollation(db *engine.Database, c *engine.Column) engine.OID {
 	if c.Collation != 0 || c.Domain == engine.InvalidOID {
 		return c.Collation
 	}
-	if t, ok := env.Database().TypeByOID(engine.DefinedType(c.Domain)); ok && t.Domain != nil {
+	if t, ok := db.TypeByOID(engine.DefinedType(c.Domain)); ok && t.Domain != nil {
 		return t.Domain.Collation
 	}
 

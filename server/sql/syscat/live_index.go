@@ -41,7 +41,7 @@ func KeyOf(env Env, t *engine.Table, c *engine.IndexColumn) Key {
 			pgtypes.OID(column.Type),
 			pgtypes.OID(column.Domain),
 			column.Typmod,
-			ColumnCollation(env, column),
+			ColumnCollation(env.Database(), column),
 		}
 	} else if a, ok := env.(KeyAnalyzer); ok {
 		if analyzed, ok := a.AnalyzeKey(t, c.Expression); ok {
