@@ -26,8 +26,11 @@ func TestSessionsShareLargeRow(t *testing.T) {
 	defer server.Close()
 
 	owner := connect(t, server.Server)
+
+	// Only a load can store a key of this size.
+	must.OK(t, query("SET check_function_bodies = off; SET seqd.skip_unsupported = on")(t, owner))
 	err = query(`CREATE TABLE t (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO t VALUES (0, repeat('x', 4000000));
-		CREATE TABLE arrays AS SELECT array_fill(1, ARRAY[100000])`)(t, owner)
+		CREATE TABLE arrays AS SELECT array_fill(1, ARRAY[100000]); RESET ALL`)(t, owner)
 	if err != nil {
 		t.Fatal(err)
 	}

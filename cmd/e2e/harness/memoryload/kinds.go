@@ -81,7 +81,10 @@ const setup = `
 	CREATE TABLE load.parent (id int PRIMARY KEY); INSERT INTO load.parent VALUES (1);
 	CREATE TABLE load.child (parent int REFERENCES load.parent DEFERRABLE INITIALLY DEFERRED);
 	CREATE TABLE load.churn AS SELECT g AS id, repeat('x', 10000) AS v FROM generate_series(1, 100) g;
-	CREATE TABLE load.large (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO load.large VALUES (0, repeat('x', 1000000));
+	CREATE TABLE load.large (n int CHECK (n >= 0), v text PRIMARY KEY);
+	SET check_function_bodies = off; SET seqd.skip_unsupported = on; -- Only a dump can store a key of this size.
+	INSERT INTO load.large VALUES (0, repeat('x', 1000000));
+	RESET check_function_bodies; RESET seqd.skip_unsupported;
 	CREATE TABLE load.large_child (v text REFERENCES load.large);
 	CREATE FUNCTION load.lines(n int) RETURNS SETOF text LANGUAGE plpgsql AS
 		$$ BEGIN FOR i IN 1..n LOOP RETURN NEXT repeat('x', 2000) || i; END LOOP; END $$;
