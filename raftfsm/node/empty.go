@@ -58,12 +58,16 @@ func (all answers) get(key string, ask func() error) error {
 
 // awaitCluster returns when an empty node has joined a cluster or received data. Its store is then open. The vacancy
 // is nil unless the node has a data directory.
-func (n *Node) awaitCluster(ctx context.Context, vacancy *storage.Vacancy) error {
+func (n *Node) awaitCluster(ctx context.Context, vacancy *storage.Vacancy) (err error) {
 	e := &emptyNode{n: n, vacancy: vacancy, archived: answers{}, clusters: map[string]string{}}
 	if n.config.Archive.Store != nil {
 		e.founder = archive.NewFounder(n.config.Archive, "")
 		defer e.founder.Close()
-		defer n.startup.archive.Store(nil)
+		defer func() {
+			if err == nil { // A node that is stopping must keep objecting, because its port still answers.
+				n.startup.archive.Store(nil)
+			}
+		}()
 		e.publishArchive("it has not read its archive yet")
 	}
 
