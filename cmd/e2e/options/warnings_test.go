@@ -144,6 +144,7 @@ func TestConnectingShuffledSequenceToIDsFails(t *testing.T) {
 		"ALTER TABLE t ALTER id TYPE e, ALTER id SET DEFAULT 1\n" + foreign +
 			"ALTER TABLE t ALTER id DROP DEFAULT" + fails,
 		foreign + attach + "::int + 10000000",
+		foreign + `ALTER SEQUENCE s RENAME TO "s(1)"; ALTER TABLE t ALTER id SET DEFAULT nextval('"s(1)"'::text)` + fails,
 		foreign + attach + "::int::bigint << 24",
 		foreign + "ALTER TABLE t ADD n int DEFAULT nextval('s'), ADD m e",
 		"BEGIN; ALTER SEQUENCE s CACHE 1\n" + own + attach + "\nCOMMIT",

@@ -54,7 +54,7 @@ func (s *executor) noteFilledTables(seq *engine.Sequence) {
 
 // nextvalWithCasts matches a stored default that calls nextval, and at most casts the result. The submatch is the call.
 var nextvalWithCasts = regexp.MustCompile(
-	`^\(*(nextval\((?:\([^()]*\))?[^()]*\))(?:\)*::[\w .\x03]+(?:\([0-9,]+\))?)*\)*$`)
+	`^\(*(nextval\((?:\((?:'[^']*'|[^()'])*\))?[^()]*\))(?:\)*::[\w .\x03]+(?:\([0-9,]+\))?)*\)*$`)
 
 // effectiveSequence is like defaultSequence for the column with index i, but also considers casts of the result, and
 // the default of the column's domain.
