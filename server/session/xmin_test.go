@@ -53,6 +53,7 @@ func TestXminIsNoTransactionID(t *testing.T) {
 		SELECT # FROM t EXCEPT SELECT 5 ORDER BY 1
 		SELECT FROM t WHERE (xmin::text || '')::bigint > 5
 		SELECT FROM t WHERE ('0' || xmin)::bigint > 5
+		SELECT FROM t WHERE split_part(xmin::text, ':', 1)::bigint > 5
 		SELECT FROM t WHERE concat(xmin)::bigint > 5
 		SELECT FROM t WHERE format('%s', xmin)::bigint > 5
 		SELECT FROM t WHERE to_number(xmin::text, '9999999999') > 5

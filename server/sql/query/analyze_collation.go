@@ -130,7 +130,7 @@ func (a *analyzer) operandsCollation(e expr) (c collation) {
 	return c
 }
 
-// declaresCollationC reports whether an expression is a column or a subquery with the collation "C", or a cast to a
+// declaresCollationC reports whether an expression is a column or a subquery with the collation "C", or a value of a
 // domain with that collation.
 func (a *analyzer) declaresCollationC(e expr) bool {
 	declared := engine.Column{}
@@ -140,13 +140,24 @@ func (a *analyzer) declaresCollationC(e expr) bool {
 			n.q.cols[0].collation == computedC
 	case *domainExpr:
 		declared.Domain = engine.OID(n.domain)
+	case *callExpr:
+		if n.user != nil {
+			declared.Domain = engine.OID(n.user.result.Domain)
+		}
 	case *columnExpr:
-		if n.collation != asDeclared || n.tableOID == 0 { // A query without tables must not read the catalog.
+		if n.collation != asDeclared {
 			return n.collation == computedC
 		}
-		if t, ok := a.s.Database().TableByOID(engine.OID(n.tableOID)); ok && t.ColumnAt(n.attnum) != nil {
+
+		if n.tableOID == 0 {
+			declared.Domain = engine.OID(a.domainOf(n))
+		} else if t, ok := a.s.Database().TableByOID(engine.OID(n.tableOID)); ok && t.ColumnAt(n.attnum) != nil {
 			declared = *t.ColumnAt(n.attnum)
 		}
+	}
+
+	if declared.Collation == 0 && declared.Domain == 0 { // A query without tables must not read the catalog.
+		return false
 	}
 
 	oid := syscat.ColumnCollation(a.s.Database(), &declared)

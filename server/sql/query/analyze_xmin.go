@@ -135,8 +135,11 @@ func keepsXmin(fn *builtin.Function, args []expr) bool {
 		return fn.Name == "to_number"
 	case 'S': // A string that begins with another column, as in id || '-' || xmin, has the order of that column.
 		before := args[:slices.IndexFunc(args, isXmin)]
-		return fn.Name != "md5" && fn.Name != "split_part" &&
-			!slices.ContainsFunc(before, func(e expr) bool { return anyExpr(e, isColumn) })
+		isOther := func(e expr) bool { return isColumn(e) && !isXmin(e) }
+		if fn.Name == "md5" || (fn.Name == "split_part" && anyExpr(args[0], isOther)) {
+			return false
+		}
+		return !slices.ContainsFunc(before, func(e expr) bool { return anyExpr(e, isColumn) })
 	case 'U': // A digest, or a JSON document that has other values too.
 		return fn.Result != pgtypes.Bytea && len(args) == 1
 	}
