@@ -40,10 +40,12 @@ func MaxTransitTime(bytes int) time.Duration {
 type flow struct {
 	conn net.Conn
 	raw  syscall.RawConn // The underlying socket; nil if it cannot be inspected.
+	// window is the function of that name, except in tests.
+	window func(rate uint64, rtt time.Duration) int
 }
 
 func newFlow(conn net.Conn) flow {
-	f := flow{conn: conn}
+	f := flow{conn: conn, window: window}
 	if t, ok := conn.(*tracked); ok {
 		conn = t.Conn
 	}

@@ -26,7 +26,7 @@ func (f flow) inFlight() (waiting, most int, ok bool) {
 			return
 		}
 
-		most = window(info.Delivery_rate, time.Duration(info.Min_rtt)*time.Microsecond)
+		most = f.window(info.Delivery_rate, time.Duration(info.Min_rtt)*time.Microsecond)
 		ok = true
 	})
 

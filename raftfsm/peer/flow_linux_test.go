@@ -29,9 +29,12 @@ func TestDataInFlightIsLimited(t *testing.T) {
 	}
 	defer far.Close()
 
+	// The real window follows the kernel's estimate of the rate, so it can shrink after a write.
 	f := newFlow(near)
+	f.window = func(uint64, time.Duration) int { return minWindow }
+
 	var sent atomic.Int64
-	long := make([]byte, 64<<20)
+	long := make([]byte, 16<<20)
 	done := make(chan error, 1)
 
 	go func() {
