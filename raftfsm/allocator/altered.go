@@ -10,10 +10,18 @@ func (s *Sequence) Since(r engine.Receipt) engine.Overtaking {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.past == nil {
+	if s.alterations == nil {
 		return engine.Overtaking{}
 	}
-	return s.past.alterations.Since(r, s.def.Params)
+	return s.alterations.Since(r, s.def.Params)
+}
+
+// keepAlterations returns s.alterations, which it creates on first use. s.mu must be held.
+func (s *Sequence) keepAlterations() *engine.Alterations {
+	if s.alterations == nil {
+		s.alterations = new(engine.Alterations)
+	}
+	return s.alterations
 }
 
 // sequenceWrites returns the writes of a command to existing sequences.
@@ -43,10 +51,10 @@ func (s *Sequence) noteEffect(index uint64, c engine.Command, put *engine.PutSeq
 
 	switch {
 	case put != nil && (isReset || e.Kind == engine.EffectChanged) && put.Alters(s.def, e):
-		s.keepPast().alterations.Altered(index, s.def, put, e)
-	case set != nil && isReset && (set.Locked || s.past != nil):
-		s.keepPast().alterations.PositionSet(index, e.State, set.Locked)
-	case e.Kind == engine.EffectReserved && s.past != nil:
-		s.past.alterations.Reserved(e.Block)
+		s.keepAlterations().Altered(index, s.def, put, e)
+	case set != nil && isReset && (set.Locked || s.alterations != nil):
+		s.keepAlterations().PositionSet(index, e.State, set.Locked)
+	case e.Kind == engine.EffectReserved && s.alterations != nil:
+		s.alterations.Reserved(e.Block)
 	}
 }

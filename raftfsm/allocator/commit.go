@@ -43,7 +43,7 @@ func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine
 		}
 
 		s.mu.Lock()
-		granted := s.locker == owner
+		granted := s.locker() == owner
 		s.mu.Unlock()
 
 		if granted {

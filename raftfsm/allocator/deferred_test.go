@@ -91,7 +91,7 @@ func TestLightlyUsedSequencesRefillEarly(t *testing.T) {
 	l.a.now = func() time.Duration { return 0 } // All reservations fall into one window, however busy the machine is.
 	l.a.Start(l.term)
 
-	for _, s := range createMany(l, crowdSize) {
+	for _, s := range createMany(l, maxLight) {
 		value(t, s, 1)
 	}
 

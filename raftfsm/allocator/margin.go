@@ -149,7 +149,7 @@ func (a *Allocator) Archived() {
 	for key := range a.uncovered.Range {
 		s := key.(*Sequence)
 		s.mu.Lock()
-		if s.hasUncovered() && s.dropped == nil && s.loadedInCurrentTerm() {
+		if s.hasUncovered() && !s.dropped && s.loadedInCurrentTerm() {
 			s.installCovered()
 			s.serveQueue()
 		} else {

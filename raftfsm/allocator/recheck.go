@@ -68,6 +68,6 @@ func (s *Sequence) noteUnlocked() {
 // Free reports whether the sequence is unlocked or is locked by the given session itself. The result is meaningful
 // only on the leader.
 func (s *Sequence) Free(owner uint64) bool {
-	locker := s.lockedBy.Load()
+	locker := s.locker()
 	return locker == 0 || locker == owner
 }

@@ -1,6 +1,9 @@
 package allocator
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Under light load, a sequence at first reserves exactly what PostgreSQL logs, so that a short session finds the
 // same value after a crash. Every 33rd call then waits for the Raft log. Once the sequence is in steady use, it
@@ -11,9 +14,14 @@ import "time"
 // reservation. That takes two to four seconds at ten or more calls per second, and 34 calls at a lower rate. A few
 // statements never suffice, whatever their size and spacing. The sequence stays steady until its position is set or the
 // leader changes.
+//
+// With a sequence for each tenant, that could take hours, although the server as a whole is in steady use. Once a
+// leader has made maxLight reservations without an early refill, all sequences therefore refill early. A refill follows
+// a call, so nothing is reserved for a sequence that nobody has asked for.
 const (
 	activitySlot = 250 * time.Millisecond
 	steadySlots  = 9
+	maxLight     = 256
 )
 
 // activity counts the slots in which a sequence has been used. It fits into the padding of a Sequence.
@@ -33,4 +41,35 @@ func (a *activity) note(now time.Duration) {
 }
 
 // refillsEarly reports whether a lightly used sequence is refilled before its values run out. s.mu must be held.
-func (s *Sequence) refillsEarly() bool { return s.activity.steady() || s.a.work.crowded.Load() }
+func (s *Sequence) refillsEarly() bool { return s.activity.steady() || s.a.light.allEarly.Load() }
+
+// lightUse detects that a leader's sequences together are in steady use.
+type lightUse struct {
+	allEarly atomic.Bool
+	// reserved has the sequence of each reservation without an early refill. Only the flush goroutine uses it.
+	reserved []*Sequence
+}
+
+// reset starts a new leadership.
+func (l *lightUse) reset() {
+	l.allEarly.Store(false)
+	l.reserved = nil
+}
+
+// review makes all sequences refill early if there have been enough reservations. That includes the sequences of those
+// reservations, which would otherwise all wait once more, at about the same time.
+func (l *lightUse) review() {
+	if len(l.reserved) < maxLight {
+		return
+	}
+
+	l.allEarly.Store(true)
+	for _, s := range l.reserved {
+		s.mu.Lock()
+		if s.left > 0 && s.activity.slots > 0 {
+			s.low = max(s.low, s.a.logVals/2)
+		}
+		s.mu.Unlock()
+	}
+	l.reserved = nil
+}

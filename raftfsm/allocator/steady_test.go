@@ -130,3 +130,81 @@ func TestShortSessionReservesLikePostgres(t *testing.T) {
 		})
 	}
 }
+
+// TestManyTenantsRarelyWait spreads 5,000 calls per second over 10,000 sequences, from the start of a leadership. The
+// first call of each sequence must wait, so it does not count.
+func TestManyTenantsRarelyWait(t *testing.T) {
+	for name, arrival := range map[string]time.Duration{"all at once": 0, "one by one": 10 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := slowLog(t)
+				list := createMany(l, 10_000)
+				unused := l.create("unused", nil)
+				rng := rand.New(rand.NewPCG(1, 2))
+
+				for _, s := range list {
+					time.Sleep(arrival)
+					for range 1 + rng.IntN(33) {
+						value(t, s, 1)
+					}
+				}
+
+				for second := range 30 {
+					waited := 0
+					for range 5000 {
+						time.Sleep(time.Second / 5000)
+						began := time.Now()
+						value(t, list[rng.IntN(len(list))], 1)
+						if time.Since(began) > 0 {
+							waited++
+						}
+					}
+					if waited > 5000/400 {
+						t.Fatalf("%d calls waited in second %d", waited, second)
+					}
+				}
+
+				time.Sleep(time.Second)
+				for _, s := range list {
+					if skipped := l.position(s.id).State.LastValue - exact(t, s).LastValue; skipped > sequence.LogVals {
+						t.Fatalf("a crash would skip %d values", skipped)
+					}
+				}
+				if at := l.position(unused.id).State; at.IsCalled {
+					t.Errorf("an unused sequence is reserved up to %d", at.LastValue)
+				}
+			})
+		})
+	}
+}
+
+// TestFirstTenantsRefillEarlyToo covers the sequences that have reserved values before all began to refill early. A new
+// leader reserves as PostgreSQL does again.
+func TestFirstTenantsRefillEarlyToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := slowLog(t)
+		list := createMany(l, maxLight)
+		for _, s := range list {
+			value(t, s, 1)
+		}
+
+		reserved := func(s *Sequence) int64 {
+			for range 20 {
+				value(t, s, 1)
+			}
+			time.Sleep(time.Second)
+			return l.position(s.id).State.LastValue - exact(t, s).LastValue
+		}
+
+		synctest.Wait()
+		if n := reserved(list[0]); n < sequence.LogVals-3 {
+			t.Errorf("only %d values are reserved", n)
+		}
+
+		l.a.Stop()
+		l.a.Start(l.term)
+		if n := reserved(list[1]); n != 33-20 {
+			t.Errorf("%d values are reserved in the next leadership", n)
+		}
+	})
+}

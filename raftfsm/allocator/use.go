@@ -31,12 +31,15 @@ type Use struct {
 // writes.
 type use struct {
 	allocated int64
-	returned  int64 // Number of values that nodes gave back from their caches and that could not be reused.
-	cached    int64 // See Use.Cached.
 	lastOwner uint64
-	set       []engine.AllocationRecord
-	expected  bool
-	listed    bool // The sequence is already in Allocator.used, the list of sequences with unreported statistics.
+}
+
+// rareUse holds the statistics that a plain nextval does not change. The fields are those of Use.
+type rareUse struct {
+	returned int64
+	cached   int64
+	set      []engine.AllocationRecord
+	expected bool
 }
 
 // used lists the sequences that have unreported statistics, so that Allocator.Uses does not have to scan idle
@@ -49,19 +52,19 @@ type used struct {
 // count records that n values were allocated. s.mu must be held.
 func (s *Sequence) count(n int64) {
 	s.use.allocated += n
-	if !s.use.listed {
+	if !s.listed {
 		s.listUse()
 	}
 }
 
 // noteExpected records that values are being reserved for an expected call. s.mu must be held.
 func (s *Sequence) noteExpected() {
-	s.use.expected = true
+	s.keepRare().use.expected = true
 	s.count(0)
 }
 
 func (s *Sequence) listUse() {
-	s.use.listed = true
+	s.listed = true
 	s.a.used.mu.Lock()
 	s.a.used.list = append(s.a.used.list, s)
 	s.a.used.mu.Unlock()
@@ -79,7 +82,8 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	n := sequence.Skipped(s.def.Params, s.state, to)
 	if n > 0 && s.state.IsCalled && s.def.Values() != engine.TimeValues {
 		now := time.Now().UnixMilli()
-		s.use.set = append(s.use.set, engine.AllocationRecord{
+		u := &s.keepRare().use
+		u.set = append(u.set, engine.AllocationRecord{
 			Block: sequence.SkippedBlock(s.def.Params, s.state, n),
 			Fate:  engine.Skipped(engine.SkippedBySetval),
 			From:  now,
@@ -87,7 +91,7 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 		})
 	}
 
-	if !s.use.listed {
+	if !s.listed {
 		s.listUse()
 	}
 }
@@ -121,22 +125,28 @@ func (a *Allocator) Uses() []Use {
 	uses := make([]Use, 0, len(list))
 	for _, s := range list {
 		s.mu.Lock()
-		u := s.use
-		s.use = use{lastOwner: u.lastOwner}
-		if s.dropped == nil {
-			uses = append(uses, Use{
-				ID:        s.id,
-				Position:  s.position(),
-				Allocated: u.allocated,
-				Returned:  u.returned,
-				LastOwner: u.lastOwner,
-				Cached:    u.cached,
-				Expected:  u.expected,
-				Set:       u.set,
-			})
+		u := s.takeUse()
+		if !s.dropped {
+			u.Position = s.position()
+			uses = append(uses, u)
 		}
+		s.shrink()
 		s.mu.Unlock()
 	}
 
 	return uses
+}
+
+// takeUse returns the sequence's statistics without its position, and resets them. s.mu must be held.
+func (s *Sequence) takeUse() Use {
+	u := Use{ID: s.id, Allocated: s.use.allocated, LastOwner: s.use.lastOwner}
+	s.use.allocated = 0
+	s.listed = false
+
+	if r := s.rare; r != nil {
+		u.Returned, u.Cached, u.Set, u.Expected = r.use.returned, r.use.cached, r.use.set, r.use.expected
+		r.use = rareUse{}
+	}
+
+	return u
 }
