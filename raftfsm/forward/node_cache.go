@@ -46,6 +46,26 @@ type nodeCache struct {
 	offline *demandState // Nil unless the sequence has or had the option "offline".
 }
 
+// cache returns the sequence's node cache, which it creates on first use.
+func (s *Sequence) cache() *nodeCache {
+	if s.nodeCache.Load() == nil {
+		s.nodeCache.CompareAndSwap(nil, &nodeCache{paced: paceState{pace: allocator.NewPace()}})
+	}
+	return s.nodeCache.Load()
+}
+
+// hasCached reports whether the node cache holds any values.
+func (s *Sequence) hasCached() bool {
+	k := s.nodeCache.Load()
+	return k != nil && k.any.Load()
+}
+
+// toppedUp reports whether the node cache has ever been refilled for the option "offline".
+func (s *Sequence) toppedUp() bool {
+	k := s.nodeCache.Load()
+	return k != nil && k.toppedUp.Load()
+}
+
 // cachedBlock is the unused part of one refill.
 type cachedBlock struct {
 	sequence.Block
@@ -88,7 +108,7 @@ func (s *Sequence) nextCached(
 	for misses := 1; ; misses++ {
 		p := s.cachePolicy()
 		want := p.portion(cache, n)
-		if s.cache.any.Load() {
+		if s.hasCached() {
 			epoch, err = s.awaitFinalEpoch(ctx, owner)
 			if err != nil {
 				return b, 0, false, err
@@ -130,7 +150,7 @@ func (s *Sequence) awaitFinalEpoch(ctx context.Context, owner uint64) (uint64, e
 // has no values of that epoch. Otherwise the policy p may start a refill. Every value leaves the cache for a session
 // here.
 func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (head sequence.Block, ok bool) {
-	k := &s.cache
+	k := s.cache()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
@@ -168,9 +188,9 @@ func within(b, outer sequence.Block) bool {
 // finishRefill ends the refill in flight, and wakes the sessions that are waiting for it. The serial is that of the
 // cache when the refill was requested. If the cache has been invalidated since then, the values are skipped instead of
 // cached. If the leader provided no values, the result is false, and the next refill must wait for refillPause.
-// s.cache.mu must be held.
+// nodeCache.mu must be held.
 func (s *Sequence) finishRefill(f allocator.Fetch, serial uint64) (provided bool) {
-	k := &s.cache
+	k := s.cache()
 	provided = f.Err == nil && f.Block.Increment != 0
 	switch {
 	case !provided:
@@ -213,7 +233,11 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 // directly from the leader. The cached values are older than that value, so returning them later would break the
 // order.
 func (s *Sequence) discardNodeCache() {
-	k := &s.cache
+	k := s.nodeCache.Load()
+	if k == nil {
+		return
+	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 

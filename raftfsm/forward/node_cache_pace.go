@@ -35,7 +35,7 @@ const (
 func (byPace) portion(cache, _ uint64) uint64 { return cache }
 
 func (p byPace) used(_, n uint64) {
-	k := &p.s.cache
+	k := p.s.cache()
 	k.paced.pace.Use(n)
 	if k.left < k.low {
 		p.startRefill()
@@ -44,7 +44,7 @@ func (p byPace) used(_, n uint64) {
 
 func (p byPace) awaitRefill(ctx context.Context, owner, n uint64, misses int) (retry bool, err error) {
 	p.s.awaitAnnouncement(ctx)
-	k := &p.s.cache
+	k := p.s.cache()
 
 	k.mu.Lock()
 	k.paced.wanted += n
@@ -73,7 +73,7 @@ func (p byPace) awaitRefill(ctx context.Context, owner, n uint64, misses int) (r
 // refill is in flight, or refills are paused. nodeCache.mu must be held.
 func (p byPace) startRefill() {
 	s := p.s
-	k, r, now := &s.cache, s.b.route.Load(), s.b.node.Now()
+	k, r, now := s.cache(), s.b.route.Load(), s.b.node.Now()
 	if r.client == nil || k.refill != nil || now < k.notBefore {
 		return
 	}

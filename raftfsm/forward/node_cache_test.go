@@ -83,11 +83,11 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 		value(t, s, 1)
 		synctest.Wait()
 
-		if s.cache.left == 0 {
+		if s.cache().left == 0 {
 			t.Fatal("no node cache")
 		}
 
-		old := s.cache.epoch
+		old := s.cache().epoch
 		if _, err := first.SetVal(t.Context(), 1, sequence.State{LastValue: 1000, IsCalled: true}, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -99,12 +99,12 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 		}
 
 		synctest.Wait()
-		s.cache.add(sequence.Block{First: 1, Last: 9, Increment: 1}, old)
+		s.cache().add(sequence.Block{First: 1, Last: 9, Increment: 1}, old)
 		if v := value(t, s, 1); v <= 1000 {
 			t.Errorf("nextval returned %d from an older epoch, want more than 1000", v)
 		}
 
-		s.cache.add(sequence.Block{First: 5000, Last: 5009, Increment: 1}, s.Epoch()+1)
+		s.cache().add(sequence.Block{First: 5000, Last: 5009, Increment: 1}, s.Epoch()+1)
 		if v := value(t, s, 1); v >= 5000 {
 			t.Errorf("nextval returned %d, which reflects a change that the node has not applied", v)
 		}
@@ -164,9 +164,9 @@ func TestOrderChangesMeanwhile(t *testing.T) {
 		first.order(t, engine.OrderNode)
 		synctest.Wait()
 
-		s.cache.mu.Lock()
-		s.cache.add(sequence.Block{First: -9, Last: -1, Increment: 1}, s.Epoch())
-		s.cache.mu.Unlock()
+		s.cache().mu.Lock()
+		s.cache().add(sequence.Block{First: -9, Last: -1, Increment: 1}, s.Epoch())
+		s.cache().mu.Unlock()
 
 		before := <-asked
 		if after := value(t, s, 1); after <= before {
@@ -186,7 +186,7 @@ func TestNewLeaderUsesItsNodeCache(t *testing.T) {
 		value(t, s, 1)
 		synctest.Wait()
 
-		had := s.cache.left
+		had := s.cache().left
 		if had != sequence.LogVals-5 {
 			t.Fatalf("node cache of %d", had)
 		}
@@ -203,8 +203,8 @@ func TestNewLeaderUsesItsNodeCache(t *testing.T) {
 			last = b.Last
 		}
 
-		if s.cache.left != 0 || s.b.calls.Load() != calls {
-			t.Errorf("%d left, %d calls", s.cache.left, s.b.calls.Load()-calls)
+		if s.cache().left != 0 || s.b.calls.Load() != calls {
+			t.Errorf("%d left, %d calls", s.cache().left, s.b.calls.Load()-calls)
 		}
 	})
 }
@@ -249,7 +249,7 @@ func TestRefillInFlightIsReturned(t *testing.T) {
 
 		s := first.at(t, c.nodes[1])
 		last := value(t, s, 1)
-		for synctest.Wait(); s.cache.refill == nil && last < 1000; synctest.Wait() {
+		for synctest.Wait(); s.cache().refill == nil && last < 1000; synctest.Wait() {
 			last = value(t, s, 1)
 		}
 
@@ -265,8 +265,8 @@ func TestValueBeyondGrantStopsNode(t *testing.T) {
 	for name, increment := range map[string]int64{"ascending": 1, "descending": -1} {
 		t.Run(name, func(t *testing.T) {
 			s := &Sequence{}
-			s.cache.add(sequence.Block{First: increment, Last: 3 * increment, Increment: increment}, 1)
-			s.cache.blocks[0].Last += increment
+			s.cache().add(sequence.Block{First: increment, Last: 3 * increment, Increment: increment}, 1)
+			s.cache().blocks[0].Last += increment
 			if b, ok := s.takeCached(byPace{s}, 1, 1, 2); !ok || b.Last != 2*increment {
 				t.Fatalf("got %+v, %v; want the first two values", b, ok)
 			}

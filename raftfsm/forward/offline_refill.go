@@ -141,7 +141,7 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (f
 }
 
 func (s *Sequence) planTopUp() topUp {
-	k := &s.cache
+	k := s.cache()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
@@ -157,7 +157,7 @@ func (s *Sequence) planTopUp() topUp {
 
 // finishTopUp stores the leader's answer, and wakes the sessions that are waiting for it.
 func (s *Sequence) finishTopUp(t *topUp) {
-	k := &s.cache
+	k := s.cache()
 	f := t.fetch
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -190,9 +190,9 @@ func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 
 	period := offline.Period(s.local.Offline())
 
-	s.cache.mu.Lock()
-	lasts := s.cache.offline.demand.Lasts(t.limit, b.demandTime(), period)
-	s.cache.mu.Unlock()
+	s.cache().mu.Lock()
+	lasts := s.cache().offline.demand.Lasts(t.limit, b.demandTime(), period)
+	s.cache().mu.Unlock()
 
 	db, ok := b.node.Catalog().DatabaseByOID(s.id.Database)
 	if !ok || lasts >= period {

@@ -170,8 +170,8 @@ func TestOfflineCacheSurvivesFailovers(t *testing.T) {
 		}
 
 		synctest.Wait()
-		if s.cache.serial != 0 || len(s.cache.blocks) > 12 {
-			t.Errorf("the cache was discarded %d times, and has %d blocks", s.cache.serial, len(s.cache.blocks))
+		if s.cache().serial != 0 || len(s.cache().blocks) > 12 {
+			t.Errorf("the cache was discarded %d times, and has %d blocks", s.cache().serial, len(s.cache().blocks))
 		}
 	})
 }

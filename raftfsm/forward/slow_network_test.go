@@ -138,9 +138,9 @@ func TestDirectValueOvertakesRefill(t *testing.T) {
 		s := c.nodes[1].create(t, "s", nil)
 		s.order(t, engine.OrderNode)
 
-		s.cache.mu.Lock()
+		s.cache().mu.Lock()
 		byPace{s}.startRefill()
-		s.cache.mu.Unlock()
+		s.cache().mu.Unlock()
 
 		synctest.Wait()
 

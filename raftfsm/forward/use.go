@@ -136,16 +136,16 @@ func (r *reporter) unused() (list []usage.Skip) {
 	r.mu.Unlock()
 
 	for _, s := range cached {
-		s.cache.mu.Lock()
-		if n := s.cache.left; n > 0 {
+		s.cache().mu.Lock()
+		if n := s.cache().left; n > 0 {
 			list = append(list, usage.Skip{ID: s.id, Count: n})
-		} else if s.cache.refill == nil {
+		} else if s.cache().refill == nil {
 			r.mu.Lock()
 			delete(r.cached, s)
 			r.order = nil
 			r.mu.Unlock()
 		}
-		s.cache.mu.Unlock()
+		s.cache().mu.Unlock()
 	}
 
 	return list
