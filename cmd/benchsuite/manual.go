@@ -50,6 +50,8 @@ var published = []publishedRow{
 	{"p99.9 µs, beside a heavy query", "beside", "BesideCatalog", []string{p999Unit}, seqdDisk, false},
 	{"p99 µs, beside large strings", "beside", "BesideGarbage", p99Cell, seqdDisk, false},
 	{"values/s, follower", "follower", "By32", rateCell, followerName, false},
+	{label: "*A counter for each of 10,000 tenants*"},
+	{"values/s, a sequence per tenant", "tenants", "Tenants32", rateCell, seqdDisk, true},
 	{label: "*Durable values*"},
 	{"committed values/s", "durable", "Committed32", rateCell, seqdDisk, false},
 	{"committed values/s, one client", "durable", "Committed1", rateCell, seqdDisk, false},

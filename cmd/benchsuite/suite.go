@@ -51,6 +51,7 @@ var allParts = []part{
 	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients", (*suite).rowLocks},
 	{"cluster", "one hot sequence on three nodes", (*suite).cluster},
 	{"many", "1,000,000 sequences; memory, startup time and snapshots", (*suite).many},
+	{"tenants", "a sequence for each of 10,000 tenants, 32 clients", (*suite).tenants},
 	{"durable", "every value committed, and counters per key; 32, 256 and 1 clients", (*suite).durable},
 	{"follower", "clients of a follower and of the leader", (*suite).follower},
 	{"kinds", "plain, time-ordered and shuffled values", (*suite).kinds},
