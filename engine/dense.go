@@ -241,6 +241,43 @@ func nodeAll[V any](n *node[V], yield func(OID, V) bool) bool {
 	return true
 }
 
+// countBelow returns the number of entries in the subtree n whose OID is below oid. It visits one path of the tree.
+func countBelow[V any](n *node[V], oid OID) int {
+	switch {
+	case n == nil || oid <= n.first:
+		return 0
+	case !covers(n, oid):
+		return n.count
+	case n.level == 0:
+		i, _, _ := slotOf(n, oid)
+		return i
+	}
+
+	count := 0
+	for _, c := range n.children {
+		count += countBelow(c, oid)
+	}
+
+	return count
+}
+
+// nodeFrom calls visit for the entries in the subtree n whose OID is at least oid, and skips the others' nodes.
+func nodeFrom[V any](n *node[V], oid OID, visit func(V)) {
+	if n == nil || (n.first < oid && !covers(n, oid)) {
+		return
+	}
+
+	for _, c := range n.children {
+		nodeFrom(c, oid, visit)
+	}
+
+	if n.level == 0 {
+		for _, v := range n.items[countBelow(n, oid):] {
+			visit(v)
+		}
+	}
+}
+
 // differences compares the trees a and b, and reports each difference through a callback:
 //
 //   - For an entry that is only in the first tree, it calls before().

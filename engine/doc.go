@@ -50,6 +50,7 @@
 //	dense.go, ordered_map.go  copy-on-write maps, by OID and by any ordered key
 //	names.go                  the index of relations by name
 //	sizer.go, footprint.go    the memory of the state, and of a session's part in it
+//	sequence_memory.go        the memory that sequences need once they are used
 //
 // # Invariants
 //

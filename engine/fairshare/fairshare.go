@@ -9,8 +9,8 @@
 // Every store that sessions share has a limit, and frees the entries of dropped objects. When one of these is full, the
 // role that uses the most bears the cost:
 //
-//   - Keys and request IDs (--key-memory), rows (--table-memory) and definitions (--catalog-memory) reject
-//     its new data.
+//   - Keys and request IDs (--key-memory), rows (--table-memory) and definitions and the state of sequences
+//     (--catalog-memory for each) reject its new data.
 //   - Audit records (half of --catalog-memory), a node's audit buffer and outbox (100,000 records each) and sequence
 //     statistics (50,000 sequences) drop some of its entries.
 //   - Locks, prepared statements, cursors, session settings, LISTEN channels and exported snapshots (--query-memory)
@@ -26,10 +26,10 @@
 //   - The caches of statements, plans, names and patterns (at most 16 MiB each, and 256 plans) evict any entry.
 //   - The metrics of single sequences (top lists, and 1,000 near exhaustion) omit the least urgent.
 //   - A log throttle (100 kinds) omits further kinds for a while.
-//   - Allocator state, node caches, rate limiters and database statistics have one entry for each object.
+//   - Node caches, rate limiters and database statistics have one entry for each object.
 package fairshare
 
-// Limit is a limit on stored data, in bytes.
+// Limit is a limit on stored data, in bytes. Any other unit works too, if all sizes use it.
 type Limit int64
 
 // WarnPercent is the use of a Limit from which seqd warns. The Prometheus alerts use the same value.

@@ -29,7 +29,7 @@ import (
 )
 
 // maxRows is the maximum number of sequences in the table. See Table.evict.
-const maxRows = 50_000
+const maxRows = engine.MaxSequenceUses
 
 // Table holds the statistics of all recently used sequences, one row per sequence.
 type Table struct {
