@@ -22,21 +22,16 @@ func (f *exhaustionMonitor) tooFarAhead(l *fillLevel) bool {
 	margin, restored := f.restored()
 	layout, _ := l.seq.TimeOrder()
 	marginMillis := float64(margin) * float64(l.seq.Params.Increment) / float64(int64(1)<<layout.Shift)
-	beyond := layout.Time(l.Position.State.LastValue) - f.started.Add(attachment.Window).UnixMilli()
+	beyond := layout.Time(l.state.LastValue) - f.started.Add(attachment.Window).UnixMilli()
 
 	return !restored || float64(beyond) > marginMillis+1000*maxAhead
 }
 
 // furthestAhead returns the time-ordered sequences in the list, starting with the one that is furthest ahead of the
 // clock.
-func furthestAhead(levels []fillLevel) (timed []fillLevel) {
-	for _, l := range levels {
-		if l.seq.Values() == engine.TimeValues {
-			timed = append(timed, l)
-		}
-	}
-
-	slices.SortStableFunc(timed, func(a, b fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) })
+func furthestAhead(levels []fillLevel) []*fillLevel {
+	timed := selectLevels(levels, func(l *fillLevel) bool { return l.seq.Values() == engine.TimeValues })
+	slices.SortStableFunc(timed, func(a, b *fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) })
 	return timed
 }
 
@@ -47,11 +42,11 @@ func (f *exhaustionMonitor) warnAhead() {
 	logged := 0
 	for _, l := range furthestAhead(f.leaderFillLevels()) {
 		switch {
-		case !f.tooFarAhead(&l):
-		case f.ahead[l.ID]:
-			ahead[l.ID] = true
+		case !f.tooFarAhead(l):
+		case f.ahead[l.id]:
+			ahead[l.id] = true
 		case logged < maxWarnings:
-			ahead[l.ID] = true
+			ahead[l.id] = true
 			logged++
 			f.log.Warn("time-ordered sequence is ahead of the clock", "database", l.database, "sequence", l.title(),
 				"ahead_seconds", math.Round(l.Ahead),

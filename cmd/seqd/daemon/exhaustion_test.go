@@ -97,7 +97,7 @@ func TestManyNearlyExhausted(t *testing.T) {
 			nearlyExhausted: true,
 			exhausted:       i == 0,
 		}
-		l.ID.Sequence = engine.OID(i)
+		l.id.Sequence = engine.OID(i)
 		l.seq = &engine.Sequence{}
 		f.list = append(f.list, l)
 	}
