@@ -226,7 +226,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: object definitions use {{ $value | humanize1024 }}B, over 80% of --catalog-memory"
+          summary: "{{ $labels.instance }}: definitions or sequences use {{ $value | humanize1024 }}B, over 80% of --catalog-memory"
           runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdSessionMemoryNearLimit

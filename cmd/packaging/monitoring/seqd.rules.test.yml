@@ -257,7 +257,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
-              summary: 'a: object definitions use 60MiB, over 80% of --catalog-memory'
+              summary: 'a: definitions or sequences use 60MiB, over 80% of --catalog-memory'
               runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdSessionMemoryNearLimit

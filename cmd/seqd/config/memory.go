@@ -5,7 +5,7 @@ import "fmt"
 // MemoryFlags are the server's memory limits. A command that embeds them sets the variable "share" for their help.
 type MemoryFlags struct {
 	TableMemory     Bytes `default:"64MiB" placeholder:"SIZE" help:"Memory for the rows of all tables (default: ${default}). 0 means no limit."`
-	CatalogMemory   Bytes `default:"0" placeholder:"SIZE" rare:"" help:"Memory for the definitions of all objects (default: ${share})."`
+	CatalogMemory   Bytes `default:"0" placeholder:"SIZE" rare:"" help:"Memory for the definitions of all objects, and as much again for the state of all sequences (default: ${share})."`
 	KeyMemory       Bytes `default:"0" placeholder:"SIZE" rare:"" help:"Memory for counters per key and request IDs (default: ${share}, up to 1GiB). The leader's setting applies."`
 	StatementMemory Bytes `default:"128MiB" placeholder:"SIZE" rare:"" help:"Memory for one statement (default: ${default}). Unless you set --query-memory, a statement is also limited to an eighth of memory."`
 	QueryMemory     Bytes `default:"0" placeholder:"SIZE" rare:"" help:"Memory for all sessions together (default: a quarter of memory)."`

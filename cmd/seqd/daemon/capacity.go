@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"seqd/cmd/seqd/config"
+	"seqd/engine"
+	"seqd/engine/fairshare"
 	"seqd/raftfsm/forward"
 	"seqd/server/session/capacity"
 	"seqd/server/sql/budget"
@@ -39,13 +41,21 @@ func maxStoredData(cfg *config.Serve, usable int64) int64 {
 	return total
 }
 
-// storedDataFits reports whether the heap can hold two copies of the stored data. A follower that catches up from a
-// snapshot keeps its old data until it has loaded the new data.
-func storedDataFits(cfg *config.Serve, usable int64) bool {
-	return maxStoredData(cfg, usable) <= heapLimit(usable)/2
+// maxSequenceState returns the size in bytes of the state of all sequences when their limit and its reserve are full,
+// and each of them has been used.
+func maxSequenceState(cfg *config.Serve, usable int64) int64 {
+	count := engine.SequencesThatFit(min(catalogMemory(cfg, usable), math.MaxInt64/8))
+	return engine.SequenceStateBytes(count + fairshare.Limit(count).Size())
 }
 
-// catalogMemory returns the limit in bytes for the definitions of all objects.
+// storedDataFits reports whether the heap can hold two copies of the stored data, and the state of the sequences. A
+// follower that catches up from a snapshot keeps its old data until it has loaded the new data.
+func storedDataFits(cfg *config.Serve, usable int64) bool {
+	return maxStoredData(cfg, usable) <= (heapLimit(usable)-maxSequenceState(cfg, usable))/2
+}
+
+// catalogMemory returns the limit in bytes for the definitions of all objects, and also that for the state of all
+// sequences.
 func catalogMemory(cfg *config.Serve, usable int64) int64 {
 	switch {
 	case cfg.CatalogMemory != 0:

@@ -68,6 +68,11 @@ var (
 		effect: "new objects will be rejected at the --catalog-memory limit",
 		remedy: "raise --catalog-memory on every node, or drop unused objects and databases" + seeRunbook,
 	}
+	sequenceStore = store{
+		name:   "catalog memory for sequences",
+		effect: "new sequences and copies of databases will be rejected at the --catalog-memory limit",
+		remedy: "raise --catalog-memory on every node, or drop unused sequences and databases" + seeRunbook,
+	}
 )
 
 // message returns the log message for a usage of at least fairshare.WarnPercent.

@@ -1,5 +1,6 @@
 // Package capacity enforces the limits on stored data: --table-memory for rows and --catalog-memory for object
-// definitions. It also warns before one of these limits, or the limit on keys, is reached.
+// definitions and, separately, for the state of sequences (see sequences.go). It also warns before one of these limits,
+// or the limit on keys, is reached.
 //
 // A limit covers what is committed, plus what the sessions of this node hold privately: temporary tables and
 // uncommitted changes. It is checked before a change is proposed and never when a log entry is applied, so existing
@@ -28,6 +29,10 @@ type Limits struct {
 
 	rows    limit[*engine.Contents]
 	catalog limit[*engine.Catalog]
+	// sequences counts sequences instead of bytes. Its private data is that of the commits in progress.
+	sequences limit[*engine.Catalog]
+	// admitting serializes the admission of sequences, so that a claim that will be rejected cannot block another.
+	admitting sync.Mutex
 	// versions is the size of all row versions that sessions hold privately, including those that replace a
 	// committed row and those that only a savepoint keeps.
 	versions atomic.Int64
@@ -48,6 +53,11 @@ func New(rows, catalog int64, log *slog.Logger) *Limits {
 			alarm:    alarm{store: catalogStore, log: log},
 			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) },
 		},
+		sequences: limit[*engine.Catalog]{
+			max:      engine.SequencesThatFit(catalog),
+			alarm:    alarm{store: sequenceStore, log: log},
+			newSizer: func() sizer[*engine.Catalog] { return new(engine.SequenceCounter) },
+		},
 		keyAlarm: alarm{store: keyStore, log: log},
 	}
 }
@@ -55,9 +65,12 @@ func New(rows, catalog int64, log *slog.Logger) *Limits {
 // Usage is the memory in use and its limit, in bytes.
 type Usage struct{ Used, Limit int64 }
 
-// Usage returns the usage of both limits, including private data.
+// Usage returns the usage of both limits, including private data. The usage of the catalog is that of the definitions
+// or that of the sequences' state, whichever is closer to the limit.
 func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
-	return l.rows.usage(c), l.catalog.usage(c.Catalog)
+	catalog = l.catalog.usage(c.Catalog)
+	catalog.Used = max(catalog.Used, l.sequenceState(c.Catalog).Used)
+	return l.rows.usage(c), catalog
 }
 
 // Check returns a warning for each limit that is nearly reached, and logs the warnings that are due. Call it
@@ -75,6 +88,7 @@ func (l *Limits) Check(c *engine.Contents, keys Usage) (warnings []string) {
 	check(&l.keyAlarm, keys)
 	check(&l.rows.alarm, l.rows.committed(c))
 	check(&l.catalog.alarm, l.catalog.committed(c.Catalog))
+	check(&l.sequences.alarm, l.sequenceState(c.Catalog))
 
 	return warnings
 }
@@ -85,6 +99,7 @@ func (l *Limits) DropMeters() {
 	if l != nil {
 		l.rows.dropSizer()
 		l.catalog.dropSizer()
+		l.sequences.dropSizer()
 	}
 }
 

@@ -21,7 +21,7 @@ type Claim struct {
 	limits *Limits
 	source Source
 
-	rows, versions, objects int64 // The amounts that this claim has added to the counters of Limits.
+	rows, versions, objects, sequences int64 // The amounts that this claim has added to the counters of Limits.
 
 	// committed is the size of the committed rows. It is measured again after the transaction has written trust more
 	// bytes, and before a row is rejected.
@@ -49,6 +49,7 @@ func (c *Claim) Update(p Private) {
 	c.setRows(p, 0)
 	_, objects := p.Temp.Bytes()
 	c.setObjects(objects)
+	c.setSequences(0)
 	c.trust = 0
 	c.dropped = 0
 }
@@ -152,11 +153,14 @@ func (c *Claim) checkRows(excess, temporary, reserve int64) *sqlstate.Error {
 	return nil
 }
 
-// AdmitCommit claims memory for the objects that the transaction is about to commit. A transaction that does not
-// enlarge the catalog is always admitted, so that a full catalog can be repaired.
+// AdmitCommit claims memory for the objects that the transaction is about to commit. A transaction that adds
+// no sequences and does not enlarge the catalog is always admitted, so that a full catalog can be repaired.
 func (c *Claim) AdmitCommit(p Private) error {
 	if c == nil || c.limits.catalog.max == 0 || !p.Tx.ChangesObjects() {
 		return nil
+	}
+	if err := c.admitSequences(p.Tx.SequenceGrowth(), p.Tx.SequenceGrowthByOwner); err != nil {
+		return err
 	}
 
 	l := &c.limits.catalog
@@ -173,16 +177,22 @@ func (c *Claim) AdmitCommit(p Private) error {
 }
 
 // AdmitDatabase claims memory for a new database. The database shares all its objects with its template, except for the
-// worker ID leases (see engine.CatalogSizer).
+// worker ID leases (see engine.CatalogSizer) and the state of the sequences.
 func (c *Claim) AdmitDatabase(create *engine.CreateDatabase) error {
 	if c == nil || c.limits.catalog.max == 0 {
 		return nil
 	}
 
 	catalog := c.source.Contents().Catalog
-	var copied int64
+	var copied, sequences int64
 	if template, ok := catalog.DatabaseByOID(create.Template); ok {
 		copied = template.LeaseBytes()
+		sequences = int64(template.SequenceCount())
+	}
+
+	byOwner := func() map[engine.OID]int64 { return map[engine.OID]int64{create.Database.Owner: sequences} }
+	if err := c.admitSequences(sequences, byOwner); err != nil {
+		return err
 	}
 
 	growth := engine.Footprint(&create.Database) + copied
@@ -249,5 +259,6 @@ func (c *Claim) Committed(temp *engine.Temp, tx *engine.Tx) {
 
 	if tx.ChangesObjects() {
 		c.limits.catalog.warnIfNearlyFull(contents.Catalog)
+		c.limits.sequences.alarm.observe(c.limits.sequenceState(contents.Catalog))
 	}
 }

@@ -72,17 +72,30 @@ func (c *Claim) objectReserve(
 		total += bytes
 	}
 
-	limit := fairshare.Limit(l.max)
-	l.ledger.Record(limit, total, before)
-	room = limit.Size()
-	for _, owner := range slices.Sorted(maps.Keys(after)) {
-		if growth := after[owner] - before[owner]; growth > 0 {
-			if own := limit.ForRole(l.ledger.Use(owner, total), growth); own <= room {
+	growth := map[engine.OID]int64{}
+	for owner, bytes := range after {
+		growth[owner] = bytes - before[owner]
+	}
+
+	l.ledger.Record(fairshare.Limit(l.max), total, before)
+	room, why = l.leastReserve(next, total, growth)
+	return room, leases, why
+}
+
+// leastReserve returns the smallest part of the reserve that any of the growing roles may use, and describes that
+// role. The ledger must be up to date.
+func (l *limit[State]) leastReserve(
+	c *engine.Catalog, total int64, growth map[engine.OID]int64,
+) (room int64, why string) {
+	room = l.reserve()
+	for _, owner := range slices.Sorted(maps.Keys(growth)) {
+		if added := growth[owner]; added > 0 {
+			if own := fairshare.Limit(l.max).ForRole(l.ledger.Use(owner, total), added); own <= room {
 				room = own
-				why = l.describe(next, owner, total, growth)
+				why = l.describe(c, owner, total, added)
 			}
 		}
 	}
 
-	return room, leases, why
+	return room, why
 }

@@ -16,16 +16,21 @@
 //	Reserves (package fairshare)             1/8 of the three above     40 MiB
 //	Audit records beside a full catalog      1/16 of definitions         8 MiB
 //	Stored data, total                                                 368 MiB
-//	Sessions (--query-memory) and the rest   67% minus stored data     323 MiB
+//	State of sequences, with its reserve     as for definitions        138 MiB
+//	Sessions (--query-memory) and the rest   67% minus the last two    184 MiB
 //	Garbage between collections              90% minus all above       230 MiB
 //	Code, kernel buffers, page cache         10%                       103 MiB
 //
-// The rest means indexes, uncommitted rows and Raft's buffers. Sessions and indexes can each use at most a quarter of
-// the memory. Below 384 MiB, sessions get 96 MiB or three eighths of the memory, whichever is smaller.
+// The state of sequences consists of their handles and positions in each database, their statistics and the exhaustion
+// monitor's list (see engine.SequenceStateBytes). It has a limit of its own, which equals --catalog-memory.
 //
-// A follower that loads a snapshot holds its stored data twice, so the server warns if the limits on stored data
-// exceed 45% of the memory. With --ephemeral, the Raft log and a snapshot are in memory too, so the shares of
-// definitions and keys are halved. A GOMEMLIMIT below 90% of the memory lowers all shares.
+// The rest means indexes, uncommitted rows and Raft's buffers. Sessions and indexes can each use at most a quarter of
+// the memory. Below 384 MiB, sessions get 96 MiB or three eighths of the memory, whichever is smaller. If the
+// other limits leave less than that, the backstop lowers the limit for sessions, and discards indexes.
+//
+// A follower that loads a snapshot holds its stored data twice, so the server warns if two copies and the state
+// of sequences can exceed 90% of the memory. With --ephemeral, the Raft log and a snapshot are in memory too, so the
+// shares of definitions, sequences and keys are halved. A GOMEMLIMIT below 90% of the memory lowers all shares.
 //
 // # What is charged
 //

@@ -18,7 +18,7 @@ type Data struct {
 	Values, Statements, Errors uint64
 	Sessions                   int
 	TableBytes, TableLimit     int64  // In bytes; a TableLimit of 0 means no limit.
-	CatalogBytes, CatalogLimit int64  // Memory for object definitions, in bytes.
+	CatalogBytes, CatalogLimit int64  // Use and size of --catalog-memory, in bytes.
 	KeyBytes, KeyLimit         int64  // Memory for keys and requests, in bytes; a KeyLimit of 0 means no limit.
 	DiskFree, DiskSize         uint64 // In bytes; DiskSize is 0 without a data directory.
 	Certificates               []Certificate

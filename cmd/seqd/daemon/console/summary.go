@@ -153,7 +153,7 @@ func shortages(d *Data) (all []problem) {
 		all = append(all, problem{
 			warn,
 			"Catalog memory is nearly full",
-			"When catalog memory (--catalog-memory) is full, CREATE fails.",
+			"Catalog memory (--catalog-memory) limits object definitions, and the number of sequences in all databases. When it is full, CREATE fails.",
 		})
 	}
 

@@ -1,0 +1,67 @@
+package capacity
+
+import (
+	"seqd/engine"
+	"seqd/engine/fairshare"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+)
+
+// This file limits the number of sequences, so that their state (see engine.SequenceStateBytes) fits in
+// --catalog-memory once all of them have been used.
+//
+// The state is not added to the definitions. It must reject nothing but new sequences, so a user could fill a common
+// limit twice anyway: first with copies of a database, and then with definitions. The second step would also take the
+// reserve from the other roles. Two separate limits need no more memory than that, in whichever order they are filled.
+
+// sequenceState returns the memory that is set aside for the state of the committed sequences.
+func (l *Limits) sequenceState(c *engine.Catalog) Usage {
+	return Usage{engine.SequenceStateBytes(l.sequences.committed(c).Used), l.catalog.max}
+}
+
+func (c *Claim) setSequences(count int64) {
+	if count != c.sequences {
+		c.limits.sequences.private.Add(count - c.sequences)
+		c.sequences = count
+	}
+}
+
+// admitSequences claims room for growth more sequences, until the next Update. It calls byOwner, which divides the
+// growth among the roles, only above the limit.
+func (c *Claim) admitSequences(growth int64, byOwner func() map[engine.OID]int64) error {
+	if growth <= 0 {
+		return nil
+	}
+
+	c.limits.admitting.Lock()
+	defer c.limits.admitting.Unlock()
+
+	// A claim ends after its commit. Reading the claims first can therefore count a commit twice, but cannot miss it.
+	l := &c.limits.sequences
+	claimed := l.private.Load()
+	catalog := c.source.Contents().Catalog
+	committed := l.measure(catalog)
+
+	if needed := committed + claimed + growth; needed > l.max {
+		l.ledger.Record(fairshare.Limit(l.max), committed, catalog.SequencesByOwner())
+		if room, why := l.leastReserve(catalog, committed, byOwner()); needed > l.max+room {
+			return c.errTooManySequences(needed, why)
+		}
+	}
+
+	c.setSequences(c.sequences + growth)
+	return nil
+}
+
+// errTooManySequences returns the error for a change after which all databases together would have needed sequences.
+func (c *Claim) errTooManySequences(needed int64, why string) *sqlstate.Error {
+	const mebibyte = 1 << 20
+	most := c.limits.sequences.max
+
+	return sqlstate.Errorf(sqlstate.OutOfMemory,
+		"out of catalog memory: the limit of %s allows %d sequences in all databases together",
+		budget.Size(c.limits.catalog.max), most).
+		WithDetail("There would be %d sequences, including those in copies of templates. %s", needed, why).
+		WithHint("Drop sequences, or databases that contain them, until there are %d fewer. Or increase --catalog-memory to at least %dMiB on every node.",
+			needed-most, (engine.SequenceStateBytes(needed)+mebibyte-1)/mebibyte)
+}
