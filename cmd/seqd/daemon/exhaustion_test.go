@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"reflect"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +108,24 @@ func TestManyNearlyExhausted(t *testing.T) {
 	list, ending := f.metrics()
 	if len(list) != 40 || ending != 40 || !list[0].Ended || !list[39].Ending {
 		t.Errorf("%d: %+v", ending, list)
+	}
+}
+
+func TestScrapeDoesNotCopyTheList(t *testing.T) {
+	const count = 10_000
+	f := &exhaustionMonitor{
+		leads: func() bool { return true },
+		at:    time.Now().Add(time.Hour), // The list does not expire.
+		list:  slices.Repeat([]fillLevel{{seq: &engine.Sequence{}}}, count),
+	}
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f.metrics()
+	runtime.ReadMemStats(&after)
+
+	if each := (after.TotalAlloc - before.TotalAlloc) / count; each >= uint64(reflect.TypeFor[fillLevel]().Size()) {
+		t.Errorf("a scrape allocates %d bytes for each sequence", each)
 	}
 }
 
