@@ -169,8 +169,8 @@ func TestConcurrentCommitsShareTheSequenceLimit(t *testing.T) {
 	s.connect("postgres").Exec(createSequences("rest", sequencesInOneMiB-2*each)) // No claim is left.
 }
 
-// TestSequenceStateIsRealistic compares engine.SequenceStateBytes with the heap of a leader that has used each sequence
-// in the copies of a template.
+// TestSequenceStateIsRealistic compares what the limits count with the heap of a leader that has used each sequence,
+// below and above the cap on the statistics.
 func TestSequenceStateIsRealistic(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	testskip.Sequential(t)
@@ -184,32 +184,43 @@ func TestSequenceStateIsRealistic(t *testing.T) {
 	}
 
 	const each = 500
-	s := startSQL(t)
-	admin := s.connect("postgres")
-	admin.Exec(fmt.Sprintf("DO $$ BEGIN FOR i IN 1..%d LOOP EXECUTE format('CREATE TABLE t%%s (id serial)', i); END LOOP; END $$", each))
-	monitor, _ := manualMonitor(s.member)
-	before := heap()
+	const tables = "DO $$ BEGIN FOR i IN 1..%d LOOP EXECUTE format('CREATE TABLE t%%s (id serial)', i); END LOOP; END $$"
+	for kind, c := range map[string]struct{ template, create string }{
+		"copied":  {"postgres", "SELECT"},
+		"created": {"template0", createSequences("s", each)},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			s := startSQL(t, "--catalog-memory", "128MiB")
+			admin := s.connect("postgres")
+			admin.Exec(fmt.Sprintf(tables, each))
+			monitor, _ := manualMonitor(s.member)
+			definitions := func() int64 { return new(engine.CatalogSizer).Measure(s.member.node.Catalog()) }
+			heapBefore, definitionsBefore := heap(), definitions()
 
-	var count int64
-	for _, total := range []int64{engine.MaxSequenceUses / 2, 2 * engine.MaxSequenceUses} {
-		for ; count < total; count += each {
-			name := fmt.Sprint("copy", count)
-			admin.Exec("CREATE DATABASE " + name + " TEMPLATE postgres")
-			conn := s.connect(name)
-			conn.Exec("SELECT count(nextval(seqrelid)) FROM pg_sequence")
-			conn.Close()
-		}
+			var count int64
+			for _, total := range []int64{engine.MaxSequenceUses / 2, 2 * engine.MaxSequenceUses} {
+				for ; count < total; count += each {
+					name := fmt.Sprint("tenant", count)
+					admin.Exec("CREATE DATABASE " + name + " TEMPLATE " + c.template)
+					conn := s.connect(name)
+					conn.Exec(c.create)
+					conn.Exec("SELECT count(nextval(seqrelid)) FROM pg_sequence")
+					conn.Close()
+				}
 
-		s.member.usage.Count(s.member.node.Uses)
-		monitor.list = nil
-		monitor.metrics()
+				s.member.usage.Count(s.member.node.Uses)
+				monitor.list = nil
+				monitor.metrics()
 
-		used, estimate := heap()-before, engine.SequenceStateBytes(count)
-		t.Logf("%d sequences: %d bytes each, estimated %d", count, used/count, estimate/count)
-		if used > estimate || used < estimate/2 {
-			t.Errorf("%d sequences use %d bytes, but the estimate is %d", count, used, estimate)
-		}
+				counted := engine.SequenceStateBytes(count) + definitions() - definitionsBefore
+				used := heap() - heapBefore
+				t.Logf("%d sequences: %d bytes each, counted as %d", count, used/count, counted/count)
+				if used > counted || used < counted/2 {
+					t.Errorf("%d sequences use %d bytes, but count for %d", count, used, counted)
+				}
+			}
+
+			runtime.KeepAlive(monitor)
+		})
 	}
-
-	runtime.KeepAlive(monitor)
 }
