@@ -3,6 +3,8 @@ package forward
 import (
 	"fmt"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,9 +12,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 )
-
-// maxIdleHandle is the most heap, in bytes, that the handles of a used, idle sequence may take.
-const maxIdleHandle = 550
 
 // createMany creates n sequences, but not their handles.
 func (n *fakeNode) createMany(t *testing.T, count int) (ids []engine.SequenceID) {
@@ -112,10 +111,65 @@ func TestIdleHandlesAreSmall(t *testing.T) {
 
 				size := (c.idleHeap() - before) / count
 				t.Logf("%d bytes", size)
-				if size > maxIdleHandle || size < maxIdleHandle/2 {
-					t.Errorf("a sequence takes %d bytes, want at most %d, and at least half that", size, maxIdleHandle)
+				if most := engine.SequenceHandleBytes; size > most || size < most/2 {
+					t.Errorf("a sequence takes %d bytes, want at most %d, and at least half that", size, most)
 				}
 			})
 		})
 	}
+}
+
+func TestHandlesOfDroppedSequencesAreFreed(t *testing.T) {
+	const count = 2 * sweepMin
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.lead(0)
+		n := c.nodes[0]
+
+		for round := range 4 {
+			drop := &engine.Commit{Database: engine.PostgresDatabase}
+			for i, id := range n.createMany(t, count) {
+				version := n.backend.Sequence(id).local.Definition().Version
+				drop.Writes = append(drop.Writes, &engine.DropSequence{OID: id.Sequence, Expect: version})
+
+				synctest.Wait()
+				if held := len(n.backend.sequences); held > count+count/8+1 {
+					t.Fatalf("%d handles for %d sequences in round %d", held, i+1, round)
+				}
+			}
+
+			if _, err := n.backend.Commit(t.Context(), 1, drop); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
+// TestBatcherCanBeReplaced takes the batchers away while their requests are in flight.
+func TestBatcherCanBeReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.lead(0)
+		n := c.nodes[1]
+		ids := n.createMany(t, 2*maxBatchers)
+
+		var calls sync.WaitGroup
+		calls.Go(func() { c.nodes[0].pause(time.Second) })
+		synctest.Wait()
+
+		var sums [2 * maxBatchers]atomic.Int64
+		for owner := range uint64(2) {
+			for i, id := range ids {
+				calls.Go(func() { sums[i].Add(value(t, n.backend.Sequence(id), 1+owner)) })
+			}
+			synctest.Wait()
+		}
+		calls.Wait()
+
+		for i := range sums {
+			if sum := sums[i].Load(); sum != 1+2 {
+				t.Fatalf("the two values of sequence %d add up to %d", i, sum)
+			}
+		}
+	})
 }

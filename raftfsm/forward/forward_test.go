@@ -90,10 +90,7 @@ func TestFollower(t *testing.T) {
 			wantCode(t, err, sqlstate.UndefinedTable)
 		}
 
-		n.backend.mu.Lock()
 		n.backend.sweep()
-		n.backend.mu.Unlock()
-
 		if n.backend.Sequence(s.id) != nil {
 			t.Error("the backend still has the dropped sequence")
 		}
