@@ -227,6 +227,7 @@ func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			group(named("named", n), execute),
 			group(parse("", "SELECT nextval($1)"), named("", n), describe, execute, sync),
 			group(unnamed, bind(""), describe, execute, sync),
+			group(parse("", "SELECT nextval('"+n+"')"), bind(""), execute, sync),
 			group(parse("", "SELECT nextval('a')"), bind(""), execute, sync),
 			group(parse("", "SELECT nextval('a')"), bind(""), execute,
 				parse("", "SELECT nextval('a')"), bind(""), execute),

@@ -137,7 +137,7 @@ func (s *Session) expectMessage(m template.Message) bool {
 	return false
 }
 
-// expectText reports whether the SQL text starts with a call of nextval. If the argument is a plain name, expectText
+// expectText reports whether the SQL text starts with a call of nextval. If the argument is a literal, expectText
 // announces the call.
 func (s *Session) expectText(sql []byte) bool {
 	name, ok := template.NextvalCall(sql)

@@ -25,7 +25,8 @@ import (
 // The fast path gives the same responses as the slow path for these reasons:
 //   - Entire messages are compared, so parameters, formats and names are the same. The exceptions are the holes of
 //     the template: a sequence name (fastpath_named.go), or the arguments of a keyed call (fastpath_keyed.go).
-//   - An entry is stored with its prepared statement, so it is discarded when that statement is replaced.
+//   - An entry is stored with its prepared statement, so it is discarded when that statement is replaced. If the name
+//     is a literal, the entry also serves the same text with other names, and needs no prepared statement for that.
 //   - An entry is used only while the catalog and the settings that affect name resolution are unchanged.
 //   - Values come from package values, which performs the same checks for every path.
 //   - fastPathAllowed disables the fast path whenever the slow path would have additional work to do.
@@ -46,6 +47,7 @@ type fastEntry struct {
 	complete []byte           // Encoded CommandComplete; set only for generate_series and transaction control.
 	control  txControl        // The kind of transaction control statement, or noControl.
 	keyed    *query.KeyedCall // Set for nextval with a key. The Param of each argument is a hole of the template.
+	literal  *literalName     // Set if the sequence name is a literal that can vary.
 }
 
 // Template implements template.Entry.
@@ -63,6 +65,7 @@ type fastPath struct {
 	inside  replayEntries // The same for requests that start inside one.
 	portal  *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
 	named   namedSequences
+	literal *literalName // The latest fastEntry.literal, or nil. The shared cache stores names with its text.
 
 	// The values for several pipelined nextval statements are allocated in one call.
 	taken sequence.Block // The allocated values, starting with the next one to send.
@@ -238,6 +241,7 @@ type fastUnit struct {
 	text      string     // Overrides fastEntry.text, because this message may name a different sequence.
 	end       int        // Offset in the input where the unit ends.
 	parsed    bool       // The unit starts with Parse.
+	replaces  bool       // That Parse creates another unnamed statement. See replaceUnnamed.
 	query     bool       // The unit is a Query message.
 	described bool       // The response includes a RowDescription.
 	synced    bool       // The response ends with ReadyForQuery.
@@ -250,6 +254,7 @@ func (u *fastUnit) set(m *fastMatch, offset int) {
 	u.text = m.Entry.text
 	u.end = offset + m.Size
 	u.parsed = m.Parsed
+	u.replaces = m.Replaces
 	u.query = m.Query
 	u.described = m.Described
 	u.synced = m.Synced
@@ -289,7 +294,7 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 	// These variables describe the session as it will be after the statements that have been accepted so far.
 	inBlock := s.tx.state == txBlock
 	awaitsSync := s.tx.state == txStarted // An implicit transaction is open.
-	afterQuery := false
+	unnamedGone := false                  // The unnamed statement has been dropped or replaced.
 
 	var m fastMatch
 	var n, offset int
@@ -308,8 +313,8 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 		if m.Query && awaitsSync {
 			break // The Query would have to commit the implicit transaction, which only the slow path can do.
 		}
-		if afterQuery && !m.Query && (m.Parsed || len(m.Message.Statement()) == 0) {
-			break // The message uses the unnamed statement, which a Query drops.
+		if unnamedGone && !m.Query && !m.Replaces && (m.Parsed || len(m.Message.Statement()) == 0) {
+			break // The message was matched with the previous unnamed statement.
 		}
 		if h.control != noControl && (awaitsSync || inBlock != h.control.endsBlock()) {
 			break // A misplaced BEGIN or COMMIT needs a warning, which only the slow path sends.
@@ -330,7 +335,7 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 
 		inBlock = inBlock || h.control == begins
 		awaitsSync = !m.Synced && !inBlock
-		afterQuery = afterQuery || m.Query
+		unnamedGone = unnamedGone || m.Query || m.Replaces
 	}
 
 	return units[:n]

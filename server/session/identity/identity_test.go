@@ -216,13 +216,13 @@ func TestSharedNames(t *testing.T) {
 	c := NewSharedNames()
 	ofJoe := c.Number(Scope{Role: joe})
 	ofAnn := c.Number(Scope{Role: ann})
-	head := []byte("SELECT nextval('")
+	head := "SELECT nextval('"
 	name := []byte("items")
-	tail := []byte("')")
+	tail := "')"
 	c.Add(ofJoe, joeItems, head, name, tail)
 
 	e := c.Get(c.Number(Scope{Role: joe}), name)
-	if e == nil || e.OID != joeItems || !e.Between(head, tail) || e.Between(head, nil) {
+	if e == nil || e.OID != joeItems || !e.Between(head, tail) || e.Between(head, "") {
 		t.Errorf("in the same scope: %+v", e)
 	}
 	if e := c.Get(ofAnn, name); e != nil {

@@ -16,7 +16,8 @@ const (
 	nameSets      = 1 << 14
 	nameWays      = 4
 	maxNameScopes = 1024
-	maxSharedText = 128 // Maximum length of a cached SQL text, in bytes.
+	// MaxSharedText is the maximum length of a cached name or SQL text, in bytes.
+	MaxSharedText = 128
 )
 
 // SharedNames caches the resolution of sequence names for all sessions. An application with thousands of sequences
@@ -30,7 +31,8 @@ type SharedNames struct {
 
 type nameSet [nameWays]atomic.Pointer[SharedName]
 
-// Scope holds everything that the resolution of a name depends on.
+// Scope holds everything that the resolution of a name depends on. The catalog and the role also decide whether the
+// name's schema may be used.
 type Scope struct {
 	Catalog    weak.Pointer[engine.Catalog]
 	Database   engine.OID
@@ -41,7 +43,7 @@ type Scope struct {
 // SharedName is an immutable entry of SharedNames.
 type SharedName struct {
 	scope uint64
-	Text  string // The name, or the SQL text of a Query message that contains it.
+	Text  string // The name, or the SQL text of a statement that contains it.
 	hash  uint32
 	OID   engine.OID
 	// Text[from:to] is the name.
@@ -49,8 +51,8 @@ type SharedName struct {
 }
 
 // Between reports whether Text consists of head, the name and tail.
-func (e *SharedName) Between(head, tail []byte) bool {
-	return e.Text[:e.from] == string(head) && e.Text[e.to:] == string(tail)
+func (e *SharedName) Between(head, tail string) bool {
+	return e.Text[:e.from] == head && e.Text[e.to:] == tail
 }
 
 // NewSharedNames returns an empty cache.
@@ -95,16 +97,16 @@ func (c *SharedNames) Get(scope uint64, name []byte) *SharedName {
 }
 
 // Add caches a name together with the SQL text before and after it. If its set is full, Add evicts an entry of an
-// older scope, or else a random entry.
-func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte) {
+// older scope, or else a random entry. The name must not be longer than MaxSharedText.
+func (c *SharedNames) Add(scope uint64, oid engine.OID, head string, name []byte, tail string) {
 	sets := c.sets.Load()
 	if sets == nil {
 		sets = new([nameSets]nameSet)
 		c.sets.Store(sets) // A concurrent call may replace the table, which only loses entries.
 	}
-	if len(head)+len(name)+len(tail) > maxSharedText {
-		head = nil
-		tail = nil
+	if len(head)+len(name)+len(tail) > MaxSharedText {
+		head = ""
+		tail = ""
 	}
 
 	hash := c.hash(scope, name)
@@ -127,7 +129,7 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte)
 		scope: scope,
 		hash:  hash,
 		OID:   oid,
-		Text:  string(head) + string(name) + string(tail),
+		Text:  head + string(name) + tail,
 		from:  uint8(len(head)),
 		to:    uint8(len(head) + len(name)),
 	})

@@ -28,11 +28,12 @@ type Statements[E Entry] interface {
 //   - Sync (optional)
 type Match[E Entry] struct {
 	Entry  E
-	Filled     // The Bind or Query.
+	Filled     // The Bind or Query, or the Parse if Replaces is set.
 	Size   int // Total size of the messages, in bytes.
 
 	Query     bool // The statement is a Query message.
 	Parsed    bool // The first message is Parse.
+	Replaces  bool // That Parse matches the template of LearnParse, and is not Statements.UnnamedParse.
 	Described bool // The client expects a description of the rows.
 	Synced    bool // The client expects ReadyForQuery.
 	// Final is true if no later message can use the statement's portal in the same implicit transaction. The message
@@ -47,6 +48,8 @@ const maxOrder = 256
 type Matcher[E Entry] struct {
 	// queries holds the latest Query template for each number of holes. These cannot be looked up by their text.
 	queries [MaxHoles]known[E]
+	// parse is the latest Parse template, with the entry for the Bind that must follow it.
+	parse known[E]
 
 	// Clients send the same pipeline repeatedly, so the next statement is usually the one that followed last time, or
 	// else the first one of the pipeline. Trying these two candidates is faster than a lookup.
@@ -75,8 +78,9 @@ func (x *Matcher[E]) Learn(e E) {
 	}
 }
 
-// Learned returns the entry for a Query with the given number of holes, if Learn has stored one.
-func (x *Matcher[E]) Learned(holes int) E { return x.queries[holes-1].entry }
+// LearnParse makes the Matcher recognize a Parse of the unnamed statement, whatever that statement currently is, if the
+// entry's Bind follows without any change. It replaces the previous such template.
+func (x *Matcher[E]) LearnParse(parse Template, e E) { x.parse = known[E]{&parse, e} }
 
 // Reset forgets the order of the client's statements. The caller must call it whenever Statements may stop returning
 // an entry, because a predicted entry is not looked up.
@@ -94,6 +98,12 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 	if m.Parsed {
 		rest, _ = bytes.CutPrefix(in, statements.UnnamedParse())
 	}
+
+	m.Replaces = m.Parsed && len(rest) == len(in)
+	if m.Replaces {
+		return x.matchParse(in, m)
+	}
+
 	if len(rest) == 0 || (rest[0] != 'B' && (rest[0] != 'Q' || m.Parsed)) {
 		return false
 	}
@@ -102,7 +112,6 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 	}
 
 	m.Query = rest[0] == 'Q'
-	rest = rest[len(m.Message):]
 	if m.Query {
 		m.Size = len(m.Message)
 		m.Described = true
@@ -111,6 +120,23 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 		return true
 	}
 
+	return m.matchExecute(in, rest[len(m.Message):])
+}
+
+// matchParse is the part of Match for a Parse that replaces the unnamed statement.
+func (x *Matcher[E]) matchParse(in []byte, m *Match[E]) bool {
+	if x.parse.template == nil || !x.parse.template.match(in, &m.Filled) {
+		return false
+	}
+
+	m.Entry = x.parse.entry
+	m.Query = false
+	rest, bound := bytes.CutPrefix(in[len(m.Message):], m.Entry.Template().message)
+	return bound && m.matchExecute(in, rest)
+}
+
+// matchExecute matches the messages after Bind, with which rest starts. The statement starts where the input does.
+func (m *Match[E]) matchExecute(in, rest []byte) bool {
 	rest, m.Described = cut(rest, describeUnnamed)
 	rest, executed := cut(rest, executeUnnamed)
 	m.Final = len(rest) > 0 && (rest[0] == 'S' || rest[0] == 'B')

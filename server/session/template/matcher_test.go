@@ -132,6 +132,49 @@ func TestMatcher(t *testing.T) {
 	}
 }
 
+func TestParseWithHole(t *testing.T) {
+	parseOf := func(sql string) []byte { return encode(&pgproto3.Parse{Query: sql}) }
+	other := parseOf("SELECT nextval('a.b')")
+	learned, ok := withHoles(parseOf("SELECT nextval('t')"))
+	if !ok {
+		t.Fatal("the Parse has no hole")
+	}
+
+	c := newClient()
+	c.LearnParse(learned, c.prepared[""])
+	for _, x := range []struct {
+		parse, bind []byte
+		want        string // The name, or "" if the statement is not replaced.
+	}{
+		{other, bind("", 0), "a.b"},
+		{learned.message, bind("", 0), "t"},
+		{parse, bind("", 0), ""}, // It is the unnamed statement already.
+		{other, bind("", 1), ""},
+		{other, bind("p", 0), ""},
+		{other, query("BEGIN"), ""},
+		{parseOf("SELECT nextval('a''b')"), bind("", 0), ""},
+		{parseOf("SELECT nextval('t') AS id"), bind("", 0), ""},
+		{encode(&pgproto3.Parse{Name: "p", Query: "SELECT nextval('t')"}), bind("", 0), ""},
+		{encode(&pgproto3.Parse{Query: "SELECT nextval('t')", ParameterOIDs: []uint32{23}}), bind("", 0), ""},
+	} {
+		in := slices.Concat(x.parse, x.bind, describe, execute, sync)
+		var m Match[*entry]
+		got := ""
+		if c.Match(in, c, &m) && m.Replaces && m.Parsed && m.Synced && m.Size == len(in) {
+			got = string(m.Value(0))
+		}
+		if got != x.want {
+			t.Errorf("%q: got %q, want %q", in, got, x.want)
+		}
+
+		for n := range len(in) - len(sync) {
+			if c.Match(in[:n], c, &m) {
+				t.Errorf("the incomplete statement %q matches", in[:n])
+			}
+		}
+	}
+}
+
 func TestPrediction(t *testing.T) {
 	c := newClient()
 	in := slices.Concat(query("BEGIN"), bind("p", 0), execute, bind("param", 0, []byte("t")),

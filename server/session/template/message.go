@@ -42,11 +42,17 @@ func (m Message) Kind() byte { return m[0] }
 
 // SQL returns the text of a Query or Parse message.
 func (m Message) SQL() []byte {
-	text, rest := cutString(m[headerSize:])
-	if m.Kind() == 'P' {
-		text, _ = cutString(rest)
-	}
+	text, _ := cutString(m[m.sqlOffset():])
 	return text
+}
+
+// sqlOffset returns the offset at which the text of a Query or Parse message starts.
+func (m Message) sqlOffset() int {
+	if m.Kind() != 'P' {
+		return headerSize
+	}
+	_, rest := cutString(m[headerSize:]) // The name of the statement.
+	return len(m) - len(rest)
 }
 
 // Statement returns the name of the prepared statement in a Bind message.

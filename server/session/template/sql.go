@@ -43,8 +43,8 @@ func cutFold(sql []byte, prefix string) (rest []byte, found bool) {
 var keyedCall = regexp.MustCompile(`^(?i)\s*select\s+(?:\w+\.)?nextval\s*\(\s*'[^']*'(?:::regclass)?` +
 	`(?:\s*,\s*'[^']*'(?:::text)?){1,2}\s*\)(?:\s+as\s+\w+)?[\s;]*$`)
 
-// literals locates the string literals of a Query message. Without a lexer, this is possible only if every quote is
-// certain to start or end a literal. Two kinds of statement qualify:
+// literals locates the string literals of a Query or Parse message. Without a lexer, this is possible only if every
+// quote is certain to start or end a literal. Two kinds of statement qualify:
 //   - a call of nextval whose first argument starts with one of the only two quotes
 //   - a statement that matches keyedCall
 func (m Message) literals() (h holes, ok bool) {
@@ -56,7 +56,7 @@ func (m Message) literals() (h holes, ok bool) {
 		ok = keyedCall.Match(sql)
 	}
 
-	for at := headerSize; ok; h.count++ {
+	for at := m.sqlOffset(); ok; h.count++ {
 		before, found := m.literalAt(at)
 		if !found {
 			break

@@ -1,8 +1,8 @@
 // Package template recognizes repeated statements in a client's input, without decoding the messages.
 //
-// A [Template] is a Bind or Query message that the server has already executed. It can have holes, which are the
-// parameters of a Bind or the string literals of a Query. A later message matches if it differs only in the holes, so
-// an exact repeat is the match of a template without holes.
+// A [Template] is a Bind, Query or Parse message that the server has already executed. It can have holes, which are
+// the parameters of a Bind or the string literals of the other two. A later message matches if it differs only in the
+// holes, so an exact repeat is the match of a template without holes.
 //
 // A [Matcher] finds the template for the statement at the start of the input. It first tries the templates that it
 // predicts from the client's previous pipeline, and then looks the statement up. A [Message] gives access to single
@@ -18,7 +18,7 @@ import "bytes"
 // MaxHoles is the largest number of holes in a Template.
 const MaxHoles = 3
 
-// Template is a Bind or Query message, in which some values may vary.
+// Template is a Bind, Query or Parse message, in which some values may vary.
 type Template struct {
 	message Message
 	holes
@@ -31,16 +31,16 @@ type holes struct {
 	binary [MaxHoles]bool
 }
 
-// Exact returns a template without holes. It copies the message, which must be a valid Bind or Query.
+// Exact returns a template without holes. It copies the message, which must be valid.
 func Exact(message []byte) Template { return Template{message: bytes.Clone(message)} }
 
 // WithHoles returns a template in which every parameter or string literal of t's message is a hole. It fails if there
-// are more than MaxHoles, if a parameter is NULL, or if the Query is not a simple call of nextval.
+// are more than MaxHoles, if a parameter is NULL, or if the SQL text is not a simple call of nextval.
 //
 // A backslash in a literal has no special meaning, so standard_conforming_strings must be on.
 func (t *Template) WithHoles() (open Template, ok bool) {
 	open.message = t.message
-	if t.IsQuery() {
+	if t.hasSQL() {
 		open.holes, ok = t.message.literals()
 	} else {
 		open.holes, ok = t.message.parameters()
@@ -49,8 +49,11 @@ func (t *Template) WithHoles() (open Template, ok bool) {
 	return open, ok
 }
 
-// IsQuery reports whether the template is a Query message. Otherwise it is a Bind message.
+// IsQuery reports whether the template is a Query message.
 func (t *Template) IsQuery() bool { return t.message.Kind() == 'Q' }
+
+// hasSQL reports whether the template is a Query or Parse message.
+func (t *Template) hasSQL() bool { return t.message.Kind() != 'B' }
 
 // Holes returns the number of holes.
 func (t *Template) Holes() int { return t.count }
@@ -60,11 +63,6 @@ func (t *Template) Binary(i int) bool { return t.binary[i] }
 
 // Value returns the value that the original message has in hole i.
 func (t *Template) Value(i int) []byte { return t.spans[i].of(t.message) }
-
-// Around returns the SQL text of a Query before and after hole i.
-func (t *Template) Around(i int) (before, after []byte) {
-	return t.message[headerSize:t.spans[i].from], t.message[t.spans[i].to : len(t.message)-1]
-}
 
 // Filled is a message that matches a template. It points into the input.
 type Filled struct {
@@ -94,7 +92,7 @@ func (t *Template) match(in []byte, f *Filled) bool {
 	for i, hole := range t.spans[:t.count] {
 		fixed := t.message[known:hole.from]
 		var ok bool
-		if t.IsQuery() {
+		if t.hasSQL() {
 			f.values[i], ok = m.literalAt(at + len(fixed))
 		} else {
 			fixed = fixed[:len(fixed)-lengthSize]

@@ -93,14 +93,6 @@ func TestTemplate(t *testing.T) {
 	}
 }
 
-func TestAround(t *testing.T) {
-	template, _ := withHoles(query("SELECT nextval('s');"))
-	before, after := template.Around(0)
-	if got, want := fmt.Sprintf("%s|%s|%s", before, template.Value(0), after), "SELECT nextval('|s|');"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
 func TestMessagesWithoutHoles(t *testing.T) {
 	for _, message := range [][]byte{
 		query("SELECT nextval('s', E'k')"), query("SELECT nextval('s', 'a''b')"),

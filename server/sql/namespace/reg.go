@@ -11,8 +11,11 @@ import (
 	"seqd/server/sql/pgtypes"
 )
 
+// noObject is the text of a reg… value whose OID is 0.
+const noObject = "-"
+
 func InputReg(s Session, typ pgtypes.OID, text string) (value, error) {
-	if text == "-" {
+	if text == noObject {
 		return pgtypes.NewReg(0, ""), nil
 	}
 

@@ -6,6 +6,7 @@ import (
 	"seqd/engine"
 	"seqd/server/sql/builtin"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
 )
 
 // RelationName returns a relation's name as regclass displays it. The name is schema-qualified unless the relation
@@ -74,17 +75,20 @@ func Relation(s Session, text string) (engine.OID, error) {
 	return WithRetry(s, func() (engine.OID, error) { return KnownRelation(s, text) })
 }
 
-// SequenceNamed finds a sequence by its unqualified name. The name is used verbatim, without unquoting or case
-// folding.
-func SequenceNamed(s Session, name string) (engine.OID, bool) {
-	for _, in := range s.SearchPath() {
-		if oid, ok := RelationIn(s, in, name); ok {
-			_, isSequence := s.Database().SequenceByOID(oid)
-			return oid, isSequence
-		}
+// SequenceNamed returns the sequence that a cast of a name to regclass finds, without looking in a newer catalog. It
+// fails if the cast would fail, find another kind of relation, or not treat the text as a name.
+func SequenceNamed(s Session, text string) (engine.OID, bool) {
+	if text == noObject || pgtypes.IsRegNumber(text) {
+		return 0, false
 	}
 
-	return 0, false
+	oid, err := KnownRelation(s, text)
+	if err != nil {
+		return 0, false
+	}
+
+	_, isSequence := s.Database().SequenceByOID(oid)
+	return oid, isSequence
 }
 
 // KnownRelation is like Relation, but does not look for a missing name in a newer catalog.
