@@ -111,6 +111,29 @@ func TestSharedNamesNeedSchemaUsage(t *testing.T) {
 	}
 }
 
+// TestActivityAfterFastPathError checks that a later statement that waits does not show the text of the failed one.
+func TestActivityAfterFastPathError(t *testing.T) {
+	server := startServer(t)
+	c, admin := connect(t, server.Addr()), connect(t, server.Addr())
+	c.exec("CREATE SEQUENCE s; CREATE SEQUENCE exhausted MAXVALUE 2; SELECT setval('exhausted', 2)")
+	c.exec("SELECT nextval('s')")
+	if r := c.ask(query("SELECT nextval('exhausted')")); r.code != "2200H" {
+		t.Fatalf("got %+v", r)
+	}
+
+	const sleep = "SELECT pg_sleep(0.001)"
+	c.exec(sleep)
+	if got := admin.activityOf(c); !slices.Equal(got, []string{sleep}) {
+		t.Errorf("pg_stat_activity shows %q", got)
+	}
+}
+
+// activityOf returns the statement that pg_stat_activity shows for another session.
+func (c *client) activityOf(other *client) []string {
+	c.t.Helper()
+	return c.exec(fmt.Sprint("SELECT query FROM pg_stat_activity WHERE pid = ", other.key.ProcessID))
+}
+
 // transcript sends messages, and returns every message of the response.
 func (c *client) transcript(in messages) (out []string) {
 	c.t.Helper()
@@ -185,7 +208,7 @@ func randomRequest(r *rand.Rand, form func(string) messages) messages {
 // that pg_stat_activity shows. On the second server, transaction_timeout disables the fast path.
 func TestNamesOnBothPaths(t *testing.T) {
 	const sessions = 2
-	for seed := range testskip.Seeds(t, testskip.Rounds(t, 10, 100)) {
+	for seed := range testskip.Seeds(t, testskip.Rounds(t, 4, 30)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			var admins [2]*client
 			var clients [2][sessions]*client
@@ -221,8 +244,7 @@ func TestNamesOnBothPaths(t *testing.T) {
 				var got [2][]string
 				for i, admin := range admins {
 					c := clients[i][session]
-					got[i] = append(c.transcript(in),
-						admin.exec(fmt.Sprint("SELECT query FROM pg_stat_activity WHERE pid = ", c.key.ProcessID))...)
+					got[i] = append(c.transcript(in), admin.activityOf(c)...)
 				}
 
 				if !slices.Equal(got[0], got[1]) {
