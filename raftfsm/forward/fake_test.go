@@ -397,6 +397,10 @@ func (n *fakeNode) Sequence(id engine.SequenceID) *allocator.Sequence {
 	return n.allocator.Sequence(id)
 }
 
+func (n *fakeNode) Positions(ctx context.Context, database engine.OID, oids []engine.OID) ([]engine.Position, error) {
+	return n.allocator.Positions(ctx, database, oids)
+}
+
 func (n *fakeNode) Workers(context.Context, engine.OID, engine.WorkerRequest) ([]engine.LeasedID, error) {
 	if n.workersUnknown.Swap(false) {
 		return nil, sqlstate.UnknownOutcome(nil)

@@ -101,6 +101,10 @@ func someRequests() map[byte]request {
 	}
 	m[kindSwap] = swap
 
+	positions := q
+	positions.oids = []engine.OID{math.MaxUint32, 1}
+	m[kindPositions] = positions
+
 	turn := q
 	turn.size = math.MaxUint64
 	m[kindEndTurn] = turn

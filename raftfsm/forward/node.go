@@ -86,6 +86,7 @@ type Node interface {
 	// or return an empty result. The exception is the Sequence method, which returns a handle on any node.
 
 	Sequence(engine.SequenceID) *allocator.Sequence
+	Positions(ctx context.Context, database engine.OID, oids []engine.OID) ([]engine.Position, error)
 	AllocateOID(context.Context) (engine.OID, error)
 	// Uses returns the usage statistics that have accumulated since the previous call.
 	Uses() []allocator.Use
