@@ -17,10 +17,17 @@ func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
 // The handle is created on first use.
 func (s *state) timeSlice() *budget.TimeSlice {
 	if s.slice == nil {
-		s.slice = s.budget.NewTimeSlice(s.interrupt.Done)
+		s.slice = s.budget.NewTimeSlice(s.doneForSlice)
 		s.slice.Watch((*sliceSession)(s), s.interrupt.Raised())
 	}
 	return s.slice
+}
+
+// doneForSlice calls interrupt.Done for a statement that has run for some time, or needs a CPU time slice. That is no
+// more a wait than a preemption is, so the statement keeps the positions that it has fetched.
+func (s *state) doneForSlice() (done <-chan struct{}) {
+	s.sequences.KeepPositions(func() { done = s.interrupt.Done() })
+	return done
 }
 
 // Meter implements meter.Source.
@@ -40,8 +47,12 @@ func (s *sliceSession) Interrupted() error {
 
 // yieldCPU gives up the session's CPU time slice, so that another long-running statement can run. Call it before
 // any operation that may wait for another session. Otherwise the two could deadlock, because the other session may
-// need that time slice to finish.
-func (s *state) yieldCPU() { s.slice.Leave() }
+// need that time slice to finish. The statement must then see what that session has done, so yieldCPU also discards
+// the positions that were fetched in advance.
+func (s *state) yieldCPU() {
+	s.sequences.DiscardPositions()
+	s.slice.Leave()
+}
 
 // handOffIfSlow frees the event loop at the start of a request if the session's previous request was slow. The new
 // request is probably similar, and could parse, allocate and assist the garbage collector for milliseconds before it

@@ -190,6 +190,7 @@ func (n *nestedStatement) Analyze() (*query.Plan, error) {
 }
 
 func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
+	n.s.sequences.DiscardPositions()
 	stmt := n.prepared // A recursive call can analyze the statement again while it runs.
 	if err := n.s.checkRestricted(&stmt); err != nil {
 		return routine.Output{}, err
@@ -213,7 +214,10 @@ func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
 	return routine.Output{Tag: p.tag, Plan: stmt.plan, Columns: stmt.columns, Rows: p.rows, Count: p.moved}, err
 }
 
-func (n *nestedStatement) Evaluator() query.Session { return n.s.evaluatorFor(&n.prepared) }
+func (n *nestedStatement) Evaluator() query.Session {
+	n.s.sequences.DiscardPositions()
+	return n.s.evaluatorFor(&n.prepared)
+}
 
 func (n *nestedStatement) Size() int64 {
 	n.treeBytes = 1 // The Runner pays for the syntax tree.

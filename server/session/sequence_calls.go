@@ -91,6 +91,16 @@ func (c *sequenceCalls) State(oid engine.OID) (sequence.State, error) {
 	return c.s.reveal(oid, at), err
 }
 
+func (c *sequenceCalls) ScanState(oid engine.OID) (sequence.State, error) {
+	if c.unwatched {
+		at, err := c.s.caller().ScanPosition(oid)
+		return c.s.reveal(oid, at), err
+	}
+
+	at, err := c.reader(new(values.Caller), oid).ScanRead(oid)
+	return c.s.reveal(oid, at), err
+}
+
 func (c *sequenceCalls) Saw(oid engine.OID, at sequence.State) {
 	c.reader(new(values.Caller), oid).Saw(oid, at)
 }
@@ -194,6 +204,8 @@ func (c *sequenceCalls) Skip(
 
 // set calls run, which changes the position of a sequence, unless the setval guard rejects that change.
 func (c *sequenceCalls) set(oid engine.OID, change setguard.Change, run func() error) error {
+	c.s.sequences.DiscardPositions()
+
 	var g *setguard.Guard
 	if c.scope != nil {
 		g = c.scope.guardFor(oid)

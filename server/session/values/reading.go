@@ -192,9 +192,12 @@ func (s *Caller) directlyFollows(r *reading, v int64) bool {
 }
 
 // Read is like Position, for a statement that can call setval.
-func (s *Caller) Read(oid engine.OID) (engine.Position, error) {
+func (s *Caller) Read(oid engine.OID) (engine.Position, error) { return s.read(oid, s.sharedPosition) }
+
+// read is like Read, with the function that reads a shared position without a turn.
+func (s *Caller) read(oid engine.OID, shared func(*entry) (engine.Position, error)) (engine.Position, error) {
 	return s.position(oid, func(e *entry) (engine.Position, error) {
-		at, err := s.readInTurn(e)
+		at, err := s.readInTurn(e, shared)
 		if err == nil {
 			s.noteRead(e, at.State)
 		}

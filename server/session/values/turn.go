@@ -161,11 +161,11 @@ func (s *Caller) cacheIsLatest(c *Call) (bool, error) {
 	return false, nil
 }
 
-// readInTurn is like sharedPosition, but also takes a turn if a setval may follow.
-func (s *Caller) readInTurn(e *entry) (engine.Position, error) {
+// readInTurn reads a shared position, and takes a turn if a setval may follow. Otherwise it calls the given function.
+func (s *Caller) readInTurn(e *entry, shared func(*entry) (engine.Position, error)) (engine.Position, error) {
 	r := s.State.readingOf(e)
 	if _, _, skips := s.View.Tx.PendingSkip(e.oid); skips || !s.wantsTurn(r, false /* isNextval */) {
-		return s.sharedPosition(e)
+		return shared(e)
 	}
 
 	s.Host.Yield()

@@ -8,6 +8,7 @@ type watch struct {
 	more      map[engine.OID]*reading
 	arguments []*Argument // The calls of setval whose arguments are being evaluated, outermost first.
 	turns     []*reading  // The readings that have a turn, oldest first.
+	scan      scan        // See scan.go.
 }
 
 // find returns the reading of a sequence, or nil. w may be nil.
@@ -50,10 +51,16 @@ func (t *State) readingOf(e *entry) *reading {
 	return r
 }
 
-// EndStatement must be called when a statement of the client has ended. It ends the statement's turns. A setval in a
-// later statement compares nothing.
+// EndStatement must be called when a statement of the client has ended, or is suspended. It ends the statement's turns
+// and its scan. A setval in a later statement compares nothing.
 func (t *State) EndStatement(pid uint32) {
-	if w := t.watch; w != nil && w.first.entry != nil {
+	w := t.watch
+	if w == nil {
+		return
+	}
+
+	w.scan = scan{}
+	if w.first.entry != nil {
 		t.EndTurns(pid)
 		w.first = reading{}
 		w.more = nil

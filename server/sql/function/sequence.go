@@ -18,6 +18,9 @@ type Sequences interface {
 	LastVal() (int64, error)
 	// State returns the position of a sequence. It does not check privileges.
 	State(seq engine.OID) (sequence.State, error)
+	// ScanState is like State, for a function that a statement may call for many sequences. The result can be from
+	// earlier in the statement, but not from before the session has last moved a sequence or waited.
+	ScanState(seq engine.OID) (sequence.State, error)
 	// Saw reports a position that the statement has received in another way than from State.
 	Saw(seq engine.OID, at sequence.State)
 	// BeginSetval is called before the other arguments of a setval are evaluated, and EndSetval after its last attempt.
@@ -96,7 +99,7 @@ func sequenceLastValue(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, err
 	}
 
-	st, err := s.Sequences().State(engine.OID(a[0].OID()))
+	st, err := s.Sequences().ScanState(engine.OID(a[0].OID()))
 	if err != nil || !st.IsCalled {
 		return Value{}, err
 	}
@@ -110,7 +113,7 @@ func sequenceData(s Session, c *Call, a []Value) (Value, error) {
 	row := make([]Value, 2)
 	oid := engine.OID(a[0].OID())
 	if _, ok := s.Database().SequenceByOID(oid); ok && s.Allow(oid, acl.Select) == nil {
-		st, err := s.Sequences().State(oid)
+		st, err := s.Sequences().ScanState(oid)
 		if err != nil {
 			return Value{}, err
 		}
