@@ -24,11 +24,11 @@ const (
 
 // scan holds the positions that a statement has fetched in advance.
 type scan struct {
-	fetched  map[engine.OID]fetchedPosition
-	reads    int        // Number of reads since the last discard.
-	credit   int        // Number of positions that the statement may fetch in advance.
-	swept    engine.OID // See choose.
-	kept     bool       // See KeepPositions.
+	fetched map[engine.OID]fetchedPosition
+	reads   int        // Number of reads since the last discard.
+	credit  int        // Number of positions that the statement may fetch in advance.
+	swept   engine.OID // See choose.
+	kept    bool       // See KeepPositions.
 }
 
 type fetchedPosition struct {
