@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"math/rand/v2"
 	"sync/atomic"
+	"unsafe"
 	"weak"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -48,6 +49,8 @@ type SharedName struct {
 	OID   engine.OID
 	// Text[from:to] is the name.
 	from, to uint8
+	// buffer holds the bytes of Text. In an allocation of their own, they would cost each lookup another cache miss.
+	buffer [MaxSharedText]byte
 }
 
 // Between reports whether Text consists of head, the name and tail.
@@ -125,14 +128,10 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head string, name []byte
 		}
 	}
 
-	set[victim].Store(&SharedName{
-		scope: scope,
-		hash:  hash,
-		OID:   oid,
-		Text:  head + string(name) + tail,
-		from:  uint8(len(head)),
-		to:    uint8(len(head) + len(name)),
-	})
+	e := &SharedName{scope: scope, hash: hash, OID: oid, from: uint8(len(head)), to: uint8(len(head) + len(name))}
+	text := append(append(append(e.buffer[:0], head...), name...), tail...)
+	e.Text = unsafe.String(&e.buffer[0], len(text))
+	set[victim].Store(e)
 }
 
 // Purge discards all entries.
