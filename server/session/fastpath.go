@@ -60,12 +60,13 @@ func (h *fastEntry) plannedWith(catalog *engine.Catalog, resolution string) bool
 
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
 type fastPath struct {
-	matcher template.Matcher[*fastEntry]
-	outside replayEntries // Cached responses to whole requests that start outside a transaction block.
-	inside  replayEntries // The same for requests that start inside one.
-	portal  *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
-	named   namedSequences
-	literal *literalName // The latest fastEntry.literal, or nil. The shared cache stores names with its text.
+	matcher  template.Matcher[*fastEntry]
+	outside  replayEntries // Cached responses to whole requests that start outside a transaction block.
+	inside   replayEntries // The same for requests that start inside one.
+	portal   *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
+	named    namedSequences
+	previous engine.OID   // The sequence of the last request that could be replayed; see switches.
+	literal  *literalName // The latest fastEntry.literal, or nil. The shared cache stores names with its text.
 
 	// The values for several pipelined nextval statements are allocated in one call.
 	taken sequence.Block // The allocated values, starting with the next one to send.
@@ -189,6 +190,7 @@ func (s *Session) resetFastPath() {
 	}
 
 	f.matcher.Reset()
+	f.previous = engine.InvalidOID
 	for _, q := range [...]*replayEntry{f.outside.values, f.outside.control, f.inside.values, f.inside.control} {
 		if q != nil {
 			q.catalog = nil
