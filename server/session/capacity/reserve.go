@@ -83,7 +83,7 @@ func (c *Claim) objectReserve(
 }
 
 // leastReserve returns the smallest part of the reserve that any of the growing roles may use, and describes that
-// role. The ledger must be up to date.
+// role. It relies on the ledger.
 func (l *limit[State]) leastReserve(
 	c *engine.Catalog, total int64, growth map[engine.OID]int64,
 ) (room int64, why string) {

@@ -43,8 +43,16 @@ func (c *Claim) admitSequences(growth int64, byOwner func() map[engine.OID]int64
 	committed := l.measure(catalog)
 
 	if needed := committed + claimed + growth; needed > l.max {
-		l.ledger.Record(fairshare.Limit(l.max), committed, catalog.SequencesByOwner())
-		if room, why := l.leastReserve(catalog, committed, byOwner()); needed > l.max+room {
+		limit := fairshare.Limit(l.max)
+		growthByOwner := byOwner()
+		room, why := l.leastReserve(catalog, committed, growthByOwner)
+
+		// A measurement visits every sequence that is not a copy, so an estimate must usually suffice.
+		if l.ledger.Outdated(limit, committed) || needed > l.max+room {
+			l.ledger.Record(limit, committed, catalog.SequencesByOwner())
+			room, why = l.leastReserve(catalog, committed, growthByOwner)
+		}
+		if needed > l.max+room {
 			return c.errTooManySequences(needed, why)
 		}
 	}
