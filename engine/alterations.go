@@ -38,9 +38,11 @@ type Alterations struct {
 
 // alteration is one ALTER SEQUENCE, and what has happened to the sequence until the next one.
 type alteration struct {
-	index    uint64
+	index uint64
+	// epoch is the epoch that it has started, or 0 if it has changed only the name or an owner. It differs from index if
+	// such a change has absorbed an earlier entry.
+	epoch    uint64
 	reserved sequence.Block
-	renames  bool // It has changed only the name or an owner, and so has started no epoch.
 	set      bool // Its transaction has set the position.
 	moved    bool // The sequence may have gone back, because of that transaction or a later setval.
 }
@@ -65,8 +67,9 @@ func (w *PutSequence) Alters(old *Sequence, e *Effect) bool {
 
 // Altered records a write for which Alters is true.
 func (h *Alterations) Altered(index uint64, old *Sequence, w *PutSequence, e *Effect) {
-	a := alteration{index: index, renames: e.Kind != EffectReset}
-	if !a.renames {
+	a := alteration{index: index}
+	if e.Kind == EffectReset {
+		a.epoch = index
 		h.start = e.State
 		a.set = w.Move == MoveTo
 		a.moved = w.Move != MoveNone || old.Version != w.Expect || turnsBack(old.Params, w.Sequence.Params)
@@ -91,7 +94,7 @@ func turnsBack(old, next sequence.Params) bool {
 func (h *Alterations) PositionSet(index uint64, to sequence.State, locked bool) {
 	h.start = to
 	if locked {
-		h.add(alteration{index: index, set: true})
+		h.add(alteration{index: index, epoch: index, set: true})
 	}
 	if n := len(h.list); n > 0 {
 		h.list[n-1].moved = true
@@ -109,7 +112,11 @@ func (h *Alterations) Reserved(b sequence.Block) {
 // describe the sequence before and after.
 func (h *Alterations) Missed(old, now *Sequence, oldEpoch uint64, at Position) {
 	if old.Version != now.Version {
-		h.add(alteration{index: max(now.Version, at.Epoch), set: at.Epoch != oldEpoch, renames: at.Epoch == oldEpoch})
+		a := alteration{index: max(now.Version, at.Epoch), set: at.Epoch != oldEpoch}
+		if a.set {
+			a.epoch = at.Epoch
+		}
+		h.add(a)
 	}
 	if at.Epoch != oldEpoch {
 		h.PositionSet(at.Epoch, at.State, false /* locked */)
@@ -119,21 +126,41 @@ func (h *Alterations) Missed(old, now *Sequence, oldEpoch uint64, at Position) {
 
 func (h *Alterations) add(a alteration) {
 	if len(h.list) == maxAlterations {
-		first, second := h.list[0], &h.list[1]
-		second.reserved = sequence.Cover(first.reserved, second.reserved)
-		second.renames = second.renames && first.renames
-		second.set = second.set || first.set
-		second.moved = second.moved || first.moved
+		h.list[1].absorb(h.list[0])
 		h.list = slices.Delete(h.list, 0, 1)
 	}
 
 	h.list = append(h.list, a)
 }
 
+// absorb merges an earlier entry into a.
+func (a *alteration) absorb(earlier alteration) {
+	a.reserved = sequence.Cover(earlier.reserved, a.reserved)
+	a.epoch = max(a.epoch, earlier.epoch)
+	a.set = a.set || earlier.set
+	a.moved = a.moved || earlier.moved
+}
+
+// Len returns the number of entries.
+func (h *Alterations) Len() int { return len(h.list) }
+
+// Compact merges all entries into one, and frees the memory of the others. That can only cause a needless failure of a
+// transaction that has stayed open since before the latest one.
+func (h *Alterations) Compact() {
+	if len(h.list) < 2 {
+		return
+	}
+
+	for i := 1; i < len(h.list); i++ {
+		h.list[i].absorb(h.list[i-1])
+	}
+	h.list = []alteration{h.list[len(h.list)-1]}
+}
+
 // Since returns what has happened since a receipt. The argument p holds the sequence's current parameters.
 func (h *Alterations) Since(r Receipt, p sequence.Params) (o Overtaking) {
 	first := slices.IndexFunc(h.list, func(a alteration) bool {
-		return a.index > r.Epoch && (!a.renames || a.index > r.Version)
+		return a.epoch > r.Epoch || a.index > max(r.Epoch, r.Version)
 	})
 	if first < 0 {
 		return o

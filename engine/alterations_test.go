@@ -145,3 +145,19 @@ func TestEarlierAlterationsDoNotCount(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+// TestMergedAlterationsDoNotCountForLaterReceipts merges a RESTART into a rename, which has started no epoch.
+func TestMergedAlterationsDoNotCountForLaterReceipts(t *testing.T) {
+	s := newAlteredSequence()
+	s.restart(1)
+	r := Receipt{Values: sequence.Block{First: 5, Last: 5, Increment: 1}, Epoch: s.index}
+
+	for range maxAlterations {
+		s.write(PutSequence{}, 0, func(seq *Sequence) { seq.Name += "x" })
+	}
+	r.Version = s.def.Version
+
+	if got := s.Since(r, s.def.Params); got != (Overtaking{}) {
+		t.Errorf("got %+v", got)
+	}
+}
