@@ -1,6 +1,10 @@
 package allocator
 
-import "seqd/engine"
+import (
+	"sync"
+
+	"seqd/engine"
+)
 
 // This file keeps the engine.Alterations of each handle up to date, on every node. Allocation does not depend on them.
 
@@ -22,6 +26,47 @@ func (s *Sequence) keepAlterations() *engine.Alterations {
 		s.alterations = new(engine.Alterations)
 	}
 	return s.alterations
+}
+
+// maxDetailed is the number of sequences that may remember more than their latest alteration. A test suite restarts
+// every sequence of every database again and again, and no limit counts that memory.
+const maxDetailed = 4096
+
+// detailed lists the sequences whose engine.Alterations have several entries, in the order in which they got them.
+type detailed struct {
+	mu   sync.Mutex
+	list []*Sequence
+}
+
+// noteDetail must be called after s.alterations may have grown. s.mu must be held.
+func (s *Sequence) noteDetail() {
+	if s.detailed || s.alterations == nil || s.alterations.Len() < 2 {
+		return
+	}
+
+	s.detailed = true
+	d := &s.a.detailed
+	d.mu.Lock()
+	d.list = append(d.list, s)
+	d.mu.Unlock()
+}
+
+// compactAlterations enforces maxDetailed.
+func (a *Allocator) compactAlterations() {
+	d := &a.detailed
+	d.mu.Lock()
+	n := max(0, len(d.list)-maxDetailed)
+	oldest := d.list[:n]
+	d.list = d.list[n:]
+	d.mu.Unlock()
+
+	for _, s := range oldest {
+		s.mu.Lock()
+		s.detailed = false
+		s.alterations.Compact()
+		s.mu.Unlock()
+	}
+	clear(oldest)
 }
 
 // sequenceWrites returns the writes of a command to existing sequences.
@@ -57,4 +102,6 @@ func (s *Sequence) noteEffect(index uint64, c engine.Command, put *engine.PutSeq
 	case e.Kind == engine.EffectReserved && s.alterations != nil:
 		s.alterations.Reserved(e.Block)
 	}
+
+	s.noteDetail()
 }

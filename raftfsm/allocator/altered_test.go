@@ -57,3 +57,33 @@ func TestAlterationsFollowTheLog(t *testing.T) {
 	l.a.Restored()
 	check(s, r, "a snapshot", engine.Overtaking{Altered: true, Set: true, Repeats: true})
 }
+
+// TestOldAlterationsAreCompacted also checks that a transaction still learns of them.
+func TestOldAlterationsAreCompacted(t *testing.T) {
+	l := newFakeLog(t, DefaultPrelogMax, nil)
+	list := createMany(l, maxDetailed+1)
+	first := list[0]
+	v := value(t, first, 1)
+	values := sequence.Block{First: v, Last: v, Increment: 1}
+	before := engine.Receipt{Values: values, Epoch: first.Epoch(), Version: first.Definition().Version}
+
+	for _, s := range list {
+		set := &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 1}, Locked: true}
+		if _, err := l.propose(t.Context(), set); err != nil {
+			t.Fatal(err)
+		}
+		l.alter(s, nil, func(seq *engine.Sequence) { seq.Name += "x" })
+	}
+
+	if old, recent := first.alterations.Len(), list[1].alterations.Len(); old != 1 || recent != 2 {
+		t.Errorf("the oldest sequence has %d entries, and the next has %d", old, recent)
+	}
+	if got, want := first.Since(before), (engine.Overtaking{Altered: true, Set: true, Repeats: true}); got != want {
+		t.Errorf("an earlier receipt: got %+v, want %+v", got, want)
+	}
+
+	after := engine.Receipt{Values: values, Epoch: first.Epoch(), Version: first.Definition().Version}
+	if got := first.Since(after); got != (engine.Overtaking{}) {
+		t.Errorf("a later receipt: got %+v", got)
+	}
+}

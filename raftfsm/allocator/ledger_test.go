@@ -267,9 +267,9 @@ func TestLateRelease(t *testing.T) {
 	}
 }
 
-// A node can have a million handles, and the next size class of Go's allocator is 352 bytes.
+// A node can have a million handles, and the next size class of Go's allocator is 384 bytes.
 func TestHandleSize(t *testing.T) {
-	if size := unsafe.Sizeof(Sequence{}); size > 320 {
-		t.Errorf("a Sequence takes %d bytes, want at most 320", size)
+	if size := unsafe.Sizeof(Sequence{}); size > 352 {
+		t.Errorf("a Sequence takes %d bytes, want at most 352", size)
 	}
 }

@@ -15,9 +15,6 @@ func (a *Allocator) Positions(ctx context.Context, database engine.OID, oids []e
 	if term == 0 {
 		return nil, ErrNotServing
 	}
-	if err := a.Confirm(ctx); err != nil {
-		return nil, err
-	}
 
 	list := make([]engine.Position, 0, len(oids))
 	for _, oid := range oids {
@@ -28,7 +25,11 @@ func (a *Allocator) Positions(ctx context.Context, database engine.OID, oids []e
 		list = append(list, at)
 	}
 
-	if a.term.Load() != term { // A replicated position may include another leader's reservation.
+	// The proof must follow the reads. Otherwise a replicated position could include another leader's reservation.
+	if err := a.Confirm(ctx); err != nil {
+		return nil, err
+	}
+	if a.term.Load() != term {
 		return nil, ErrNotServing
 	}
 	return list, nil

@@ -50,3 +50,30 @@ func TestPositionsNeedLeadership(t *testing.T) {
 		t.Errorf("in another term: %v", err)
 	}
 }
+
+// pausingSource calls a function before each read.
+type pausingSource struct {
+	Source
+	pause func()
+}
+
+func (p pausingSource) Sequence(id engine.SequenceID) (*engine.Sequence, engine.Position, bool) {
+	p.pause()
+	return p.Source.Sequence(id)
+}
+
+// TestPositionsProveLeadershipAfterReading loses the lease just before it reads a replicated position, which another
+// leader could then have changed.
+func TestPositionsProveLeadershipAfterReading(t *testing.T) {
+	l, _ := newLeased(t)
+	unused := l.create("unused", nil).ID()
+	l.a.source = pausingSource{l.a.source, func() {
+		l.holds.Store(false)
+		l.fail.Store(ErrNotServing)
+	}}
+
+	_, err := l.a.Positions(bounded(t), unused.Database, []engine.OID{unused.Sequence})
+	if !errors.Is(err, ErrNotServing) {
+		t.Errorf("got the error %v", err)
+	}
+}
