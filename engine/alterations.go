@@ -39,8 +39,8 @@ type Alterations struct {
 // alteration is one ALTER SEQUENCE, and what has happened to the sequence until the next one.
 type alteration struct {
 	index uint64
-	// epoch is the epoch that it has started, or 0 if it has changed only the name or an owner. It differs from index if
-	// such a change has absorbed an earlier entry.
+	// epoch is the epoch that it has started, or 0 if it has changed only the name or an owner. It can precede index if
+	// the entry stands for several changes.
 	epoch    uint64
 	reserved sequence.Block
 	set      bool // Its transaction has set the position.
@@ -141,20 +141,24 @@ func (a *alteration) absorb(earlier alteration) {
 	a.moved = a.moved || earlier.moved
 }
 
-// Len returns the number of entries.
-func (h *Alterations) Len() int { return len(h.list) }
+// compactAlterations is the number of entries that Compact leaves.
+const compactAlterations = 2
 
-// Compact merges all entries into one, and frees the memory of the others. That can only cause a needless failure of a
-// transaction that has stayed open since before the latest one.
+// IsCompact reports whether Compact would do nothing.
+func (h *Alterations) IsCompact() bool { return len(h.list) <= compactAlterations }
+
+// Compact merges all entries but the latest, and frees their memory. That can only cause a needless failure of a
+// transaction that has stayed open during the latest two.
 func (h *Alterations) Compact() {
-	if len(h.list) < 2 {
+	if h.IsCompact() {
 		return
 	}
 
-	for i := 1; i < len(h.list); i++ {
-		h.list[i].absorb(h.list[i-1])
+	merged := len(h.list) - compactAlterations
+	for i := range merged {
+		h.list[i+1].absorb(h.list[i])
 	}
-	h.list = []alteration{h.list[len(h.list)-1]}
+	h.list = slices.Clone(h.list[merged:])
 }
 
 // Since returns what has happened since a receipt. The argument p holds the sequence's current parameters.

@@ -161,3 +161,32 @@ func TestMergedAlterationsDoNotCountForLaterReceipts(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestCompactedAlterations(t *testing.T) {
+	s := newAlteredSequence()
+	receipt := func() Receipt {
+		return Receipt{Values: sequence.Block{First: 5, Last: 5, Increment: 1}, Epoch: s.index, Version: s.def.Version}
+	}
+	rename := func() { s.write(PutSequence{}, 0, func(seq *Sequence) { seq.Name += "x" }) }
+
+	beforeRestart := receipt()
+	s.restart(1)
+	s.reserve(2, 34)
+	beforeLast := receipt()
+	rename()
+	// The values are from a cache, so the transaction has seen the rename, but not the epoch.
+	beforeRestart.Version = s.def.Version
+	beforeLast.Version = s.def.Version
+	s.cache()
+
+	s.Compact()
+	if got, want := s.Since(beforeRestart, s.def.Params), (Overtaking{Altered: true, Set: true, Repeats: true}); got != want {
+		t.Errorf("before the RESTART: got %+v, want %+v", got, want)
+	}
+	if got, want := s.Since(beforeLast, s.def.Params), (Overtaking{Altered: true}); got != want {
+		t.Errorf("before the higher CACHE: got %+v, want %+v", got, want)
+	}
+	if len(s.list) != compactAlterations {
+		t.Errorf("%d entries are left", len(s.list))
+	}
+}

@@ -6,8 +6,8 @@ package engine
 
 const (
 	// SequenceHandleBytes is the most memory that a node's handles of a used, idle sequence may need, including their
-	// entries in maps (see raftfsm/allocator and raftfsm/forward). ALTER SEQUENCE adds about 100 bytes, and a node cache
-	// about 200, for which the other figures leave room.
+	// entries in maps (see raftfsm/allocator and raftfsm/forward). ALTER SEQUENCE adds up to 150 bytes, and a node
+	// cache about 200, for which the other figures leave room.
 	SequenceHandleBytes = 550
 	// positionBytes covers a replicated position that is no longer shared with a template. That is a tree leaf of its
 	// own at worst. Usually, it also covers the old version that a snapshot keeps while it is written.

@@ -28,11 +28,11 @@ func (s *Sequence) keepAlterations() *engine.Alterations {
 	return s.alterations
 }
 
-// maxDetailed is the number of sequences that may remember more than their latest alteration. A test suite restarts
+// maxDetailed is the number of sequences whose engine.Alterations need not be compact. A test suite restarts
 // every sequence of every database again and again, and no limit counts that memory.
 const maxDetailed = 4096
 
-// detailed lists the sequences whose engine.Alterations have several entries, in the order in which they got them.
+// detailed lists the sequences whose engine.Alterations are not compact, in the order in which they grew.
 type detailed struct {
 	mu   sync.Mutex
 	list []*Sequence
@@ -40,7 +40,7 @@ type detailed struct {
 
 // noteDetail must be called after s.alterations may have grown. s.mu must be held.
 func (s *Sequence) noteDetail() {
-	if s.detailed || s.alterations == nil || s.alterations.Len() < 2 {
+	if s.detailed || s.alterations == nil || s.alterations.IsCompact() {
 		return
 	}
 

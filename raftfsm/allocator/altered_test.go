@@ -72,11 +72,13 @@ func TestOldAlterationsAreCompacted(t *testing.T) {
 		if _, err := l.propose(t.Context(), set); err != nil {
 			t.Fatal(err)
 		}
-		l.alter(s, nil, func(seq *engine.Sequence) { seq.Name += "x" })
+		for range 2 {
+			l.alter(s, nil, func(seq *engine.Sequence) { seq.Name += "x" })
+		}
 	}
 
-	if old, recent := first.alterations.Len(), list[1].alterations.Len(); old != 1 || recent != 2 {
-		t.Errorf("the oldest sequence has %d entries, and the next has %d", old, recent)
+	if old, recent := first.alterations.IsCompact(), list[1].alterations.IsCompact(); !old || recent {
+		t.Errorf("the oldest sequence is compact: %t; the next: %t", old, recent)
 	}
 	if got, want := first.Since(before), (engine.Overtaking{Altered: true, Set: true, Repeats: true}); got != want {
 		t.Errorf("an earlier receipt: got %+v, want %+v", got, want)

@@ -67,6 +67,7 @@ func (p pausingSource) Sequence(id engine.SequenceID) (*engine.Sequence, engine.
 func TestPositionsProveLeadershipAfterReading(t *testing.T) {
 	l, _ := newLeased(t)
 	unused := l.create("unused", nil).ID()
+	delete(l.a.sequences, unused)
 	l.a.source = pausingSource{l.a.source, func() {
 		l.holds.Store(false)
 		l.fail.Store(ErrNotServing)
