@@ -90,7 +90,7 @@ func TestSequenceLimitHint(t *testing.T) {
 	const another = "CREATE DATABASE another TEMPLATE postgres"
 	conn := fill("1MiB")
 	hint := tooManySequences(t, conn, another).Hint
-	advice := regexp.MustCompile(`are (\d+) fewer.*at least (\d+MiB)`).FindStringSubmatch(hint)
+	advice := regexp.MustCompile(`by (\d+):.*at least (\d+MiB)`).FindStringSubmatch(hint)
 	if advice == nil {
 		t.Fatal(hint)
 	}

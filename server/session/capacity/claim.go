@@ -178,21 +178,21 @@ func (c *Claim) AdmitCommit(p Private) error {
 
 // AdmitDatabase claims memory for a new database. The database shares all its objects with its template, except for the
 // worker ID leases (see engine.CatalogSizer) and the state of the sequences.
-func (c *Claim) AdmitDatabase(create *engine.CreateDatabase) error {
+//
+// The function lockCopies must exclude its callers on all nodes until the transaction ends, and make this node apply
+// their commits.
+func (c *Claim) AdmitDatabase(create *engine.CreateDatabase, lockCopies func() error) error {
 	if c == nil || c.limits.catalog.max == 0 {
 		return nil
 	}
-
-	catalog := c.source.Contents().Catalog
-	var copied, sequences int64
-	if template, ok := catalog.DatabaseByOID(create.Template); ok {
-		copied = template.LeaseBytes()
-		sequences = int64(template.SequenceCount())
+	if err := c.admitCopy(create, lockCopies); err != nil {
+		return err
 	}
 
-	byOwner := func() map[engine.OID]int64 { return map[engine.OID]int64{create.Database.Owner: sequences} }
-	if err := c.admitSequences(sequences, byOwner); err != nil {
-		return err
+	catalog := c.source.Contents().Catalog
+	var copied int64
+	if template, ok := catalog.DatabaseByOID(create.Template); ok {
+		copied = template.LeaseBytes()
 	}
 
 	growth := engine.Footprint(&create.Database) + copied

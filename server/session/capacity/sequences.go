@@ -48,7 +48,7 @@ func (c *Claim) admitSequences(growth int64, byOwner func() map[engine.OID]int64
 		room, why := l.leastReserve(catalog, committed, growthByOwner)
 
 		// A measurement visits every sequence that is not a copy, so an estimate must usually suffice.
-		if l.ledger.Outdated(limit, committed) || needed > l.max+room {
+		if l.ledger.Outdated(limit, committed) || growth > c.minorSequences() || needed > l.max+room {
 			l.ledger.Record(limit, committed, catalog.SequencesByOwner())
 			room, why = l.leastReserve(catalog, committed, growthByOwner)
 		}
@@ -61,6 +61,34 @@ func (c *Claim) admitSequences(growth int64, byOwner func() map[engine.OID]int64
 	return nil
 }
 
+// minorSequences returns the number of sequences by which an admission may be wrong: an eighth of the reserve.
+func (c *Claim) minorSequences() int64 { return c.limits.sequences.reserve() / 8 }
+
+// admitCopy claims room for the sequences of a new database. A node knows only its own claims, and a copy can be large,
+// so simultaneous copies on several nodes could exceed the limit by far. Unless this node's claims are minor, it
+// therefore calls lockCopies. It also does so before it rejects a copy, because another node may just have made room.
+func (c *Claim) admitCopy(create *engine.CreateDatabase, lockCopies func() error) error {
+	admit := func() error {
+		template, ok := c.source.Contents().Catalog.DatabaseByOID(create.Template)
+		if !ok {
+			return nil
+		}
+
+		n := int64(template.SequenceCount())
+		return c.admitSequences(n, func() map[engine.OID]int64 { return map[engine.OID]int64{create.Database.Owner: n} })
+	}
+
+	if admit() == nil && (c.sequences == 0 || c.limits.sequences.private.Load() <= c.minorSequences()) {
+		return nil
+	}
+
+	c.setSequences(0) // A waiting session must not block the holder of the lock.
+	if err := lockCopies(); err != nil {
+		return err
+	}
+	return admit()
+}
+
 // errTooManySequences returns the error for a change after which all databases together would have needed sequences.
 func (c *Claim) errTooManySequences(needed int64, why string) *sqlstate.Error {
 	const mebibyte = 1 << 20
@@ -70,6 +98,6 @@ func (c *Claim) errTooManySequences(needed int64, why string) *sqlstate.Error {
 		"out of catalog memory: the limit of %s allows %d sequences in all databases together",
 		budget.Size(c.limits.catalog.max), most).
 		WithDetail("There would be %d sequences, including those in copies of templates. %s", needed, why).
-		WithHint("Drop sequences, or databases that contain them, until there are %d fewer. Or increase --catalog-memory to at least %dMiB on every node.",
+		WithHint("Reduce that number by %d: drop sequences, or databases that contain them. Or increase --catalog-memory to at least %dMiB on every node.",
 			needed-most, (engine.SequenceStateBytes(needed)+mebibyte-1)/mebibyte)
 }

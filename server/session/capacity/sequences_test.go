@@ -71,15 +71,41 @@ func TestCopyInProgressHoldsItsSequences(t *testing.T) {
 		Template: engine.PostgresDatabase,
 	}
 
-	if err := first.AdmitDatabase(create); err != nil {
+	if err := first.AdmitDatabase(create, noLock); err != nil {
 		t.Fatal(err)
 	}
-	if second.AdmitDatabase(create) == nil {
+	if second.AdmitDatabase(create, noLock) == nil {
 		t.Error("two copies were admitted, but only one fits")
 	}
 
 	first.Update(Private{}) // The first copy has failed.
-	if err := second.AdmitDatabase(create); err != nil {
+	if err := second.AdmitDatabase(create, noLock); err != nil {
 		t.Error(err)
+	}
+}
+
+func noLock() error { return nil }
+
+// TestOnlyLargeCopiesWait also checks that a copy sees the copy for which it has waited.
+func TestOnlyLargeCopiesWait(t *testing.T) {
+	const limit = 1 << 20
+	for count, wantsLock := range map[int64]bool{5: false, engine.SequencesThatFit(limit) / 2: true} {
+		store := storeWithSequences(t, count)
+		create := &engine.CreateDatabase{
+			Database: engine.DatabaseInfo{OID: 1 << 20, Name: "copy", Owner: engine.BootstrapSuperuser},
+			Template: engine.PostgresDatabase,
+		}
+
+		locked := false
+		err := New(0, limit, slog.New(slog.DiscardHandler)).NewClaim(store).AdmitDatabase(create, func() error {
+			locked = true
+			if r := store.Apply(3, create); r.Err != nil { // Another node has had the lock.
+				t.Fatal(r.Err)
+			}
+			return nil
+		})
+		if locked != wantsLock || (err != nil) != wantsLock {
+			t.Errorf("%d sequences: locked: %t, error: %v", count, locked, err)
+		}
 	}
 }
