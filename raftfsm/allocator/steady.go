@@ -66,7 +66,7 @@ func (l *lightUse) review() {
 	l.allEarly.Store(true)
 	for _, s := range l.reserved {
 		s.mu.Lock()
-		if s.left > 0 && s.activity.slots > 0 {
+		if s.left > 0 { // Otherwise a command such as setval may have reset the sequence.
 			s.low = max(s.low, s.a.logVals/2)
 		}
 		s.mu.Unlock()

@@ -185,6 +185,10 @@ func TestFirstTenantsRefillEarlyToo(t *testing.T) {
 		l := slowLog(t)
 		list := createMany(l, maxLight)
 		for _, s := range list {
+			s.Expect()
+		}
+		time.Sleep(2 * maxDeferral) // The values are reserved before the first call.
+		for _, s := range list {
 			value(t, s, 1)
 		}
 
