@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
@@ -109,6 +110,29 @@ func TestSequenceLimitHint(t *testing.T) {
 	}
 
 	conn.Exec(last)
+}
+
+// TestCopyWithoutSyncBlocksNobody leaves the transaction of a copy open. The limit has room for exactly one more.
+func TestCopyWithoutSyncBlocksNobody(t *testing.T) {
+	s := startSQL(t, "--catalog-memory", "1MiB")
+	conn := s.connect("postgres")
+	conn.Exec(createSequences("s", sequencesInOneMiB/3))
+
+	stalled := conn.PgConn().StartPipeline(t.Context())
+	stalled.SendQueryParams("CREATE DATABASE first TEMPLATE postgres", nil, nil, nil, nil)
+	stalled.SendFlushRequest()
+	must.OK(t, stalled.Flush())
+	result, err := stalled.GetResults()
+	must.OK(t, err)
+	_, err = result.(*pgconn.ResultReader).Close()
+	must.OK(t, err)
+
+	other := s.connect("first")
+	other.Exec("SET lock_timeout = '10s'")
+	other.Exec("CREATE DATABASE second TEMPLATE first")
+
+	must.OK(t, stalled.Sync())
+	must.OK(t, stalled.Close())
 }
 
 // TestCopiesCountForTheirOwner fills the limit with copies of a template whose sequences belong to another role.

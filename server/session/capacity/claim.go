@@ -179,8 +179,8 @@ func (c *Claim) AdmitCommit(p Private) error {
 // AdmitDatabase claims memory for a new database. The database shares all its objects with its template, except for the
 // worker ID leases (see engine.CatalogSizer) and the state of the sequences.
 //
-// The function lockCopies must exclude its callers on all nodes until the transaction ends, and make this node apply
-// their commits.
+// The function lockCopies must exclude its callers on all nodes until the claim has been updated, and make this node
+// catch up with the leader.
 func (c *Claim) AdmitDatabase(create *engine.CreateDatabase, lockCopies func() error) error {
 	if c == nil || c.limits.catalog.max == 0 {
 		return nil
