@@ -180,7 +180,8 @@ func TestCompactedAlterations(t *testing.T) {
 	s.cache()
 
 	s.Compact()
-	if got, want := s.Since(beforeRestart, s.def.Params), (Overtaking{Altered: true, Set: true, Repeats: true}); got != want {
+	want := Overtaking{Altered: true, Set: true, Repeats: true}
+	if got := s.Since(beforeRestart, s.def.Params); got != want {
 		t.Errorf("before the RESTART: got %+v, want %+v", got, want)
 	}
 	if got, want := s.Since(beforeLast, s.def.Params), (Overtaking{Altered: true}); got != want {
