@@ -111,8 +111,8 @@ func TestIdleHandlesAreSmall(t *testing.T) {
 
 				size := (c.idleHeap() - before) / count
 				t.Logf("%d bytes", size)
-				if most := engine.SequenceHandleBytes; size > most || size < most/2 {
-					t.Errorf("a sequence takes %d bytes, want at most %d, and at least half that", size, most)
+				if most := engine.SequenceHandleBytes; size > most {
+					t.Errorf("a sequence takes %d bytes, want at most %d", size, most)
 				}
 			})
 		})

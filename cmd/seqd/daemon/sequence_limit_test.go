@@ -239,7 +239,7 @@ func TestSequenceStateIsRealistic(t *testing.T) {
 				counted := engine.SequenceStateBytes(count) + definitions() - definitionsBefore
 				used := heap() - heapBefore
 				t.Logf("%d sequences: %d bytes each, counted as %d", count, used/count, counted/count)
-				if used > counted || used < counted/2 {
+				if used > counted { // There is no lower bound, because heapBefore can include parts of earlier servers.
 					t.Errorf("%d sequences use %d bytes, but count for %d", count, used, counted)
 				}
 			}
