@@ -261,21 +261,22 @@ func countBelow[V any](n *node[V], oid OID) int {
 	return count
 }
 
-// nodeFrom calls visit for the entries in the subtree n whose OID is at least oid, and skips the others' nodes.
-func nodeFrom[V any](n *node[V], oid OID, visit func(V)) {
-	if n == nil || (n.first < oid && !covers(n, oid)) {
-		return
+// nodeFrom is like nodeAll, for the entries whose OID is at least first. It skips the nodes of the others.
+func nodeFrom[V any](n *node[V], first OID, yield func(OID, V) bool) bool {
+	switch {
+	case n == nil || (n.first < first && !covers(n, first)):
+		return true
+	case n.level == 0:
+		return nodeAll(n, func(oid OID, v V) bool { return oid < first || yield(oid, v) })
 	}
 
 	for _, c := range n.children {
-		nodeFrom(c, oid, visit)
-	}
-
-	if n.level == 0 {
-		for _, v := range n.items[countBelow(n, oid):] {
-			visit(v)
+		if !nodeFrom(c, first, yield) {
+			return false
 		}
 	}
+
+	return true
 }
 
 // differences compares the trees a and b, and reports each difference through a callback:

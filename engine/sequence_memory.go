@@ -70,10 +70,11 @@ func (c *Catalog) SequencesByOwner() map[OID]int64 {
 // so a few sequences can count for the wrong one of the two roles.
 func (d *Database) addSequenceOwners(owned map[OID]int64, by int64) {
 	owned[d.Owner] += by * int64(countBelow(d.sequences.root, d.OID))
-	nodeFrom(d.sequences.root, d.OID, func(s *Sequence) {
+	nodeFrom(d.sequences.root, d.OID, func(_ OID, s *Sequence) bool {
 		if !IsTemporary(s.OID) {
 			owned[s.Owner] += by
 		}
+		return true
 	})
 }
 

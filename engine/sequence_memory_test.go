@@ -37,7 +37,10 @@ func TestEntriesBelowAndFrom(t *testing.T) {
 		for _, near := range all {
 			for _, oid := range []OID{near, near + 1, near - 1, near + fanout} {
 				var from []OID
-				nodeFrom(tree.root, oid, func(v OID) { from = append(from, v) })
+				nodeFrom(tree.root, oid, func(_, v OID) bool {
+					from = append(from, v)
+					return true
+				})
 
 				below, _ := slices.BinarySearch(all, oid)
 				if got := countBelow(tree.root, oid); got != below || !slices.Equal(from, all[below:]) {
