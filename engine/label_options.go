@@ -62,6 +62,8 @@ type LabelOptions struct {
 	// Offline is the period for which a node may return cached values without a leader, in seconds. It is between
 	// MinOffline and MaxOffline, or 0 if the option is not set. It is used with OrderNode.
 	Offline uint32
+	// Keys says which calls the sequence accepts. With GaplessKeys, Retain is RetainForever.
+	Keys KeyUse
 }
 
 // ValueOptions returns the options that determine which values the sequence returns.

@@ -77,6 +77,7 @@ func TestDeleteOldRequests(t *testing.T) {
 
 	for _, test := range []struct{ name, options, change, next string }{
 		{name: "ascending", next: "[[6]]"},
+		{name: "gapless", change: "ALTER SEQUENCE invoices SET (keys = gapless)", next: "[[6]]"},
 		{name: "descending", options: "INCREMENT -2 START 99", next: "[[89]]"},
 		{name: "exhausted", options: "MAXVALUE 5", next: "2200H"},
 		{name: "cycled", options: "MAXVALUE 3 CYCLE", next: "[[3]]"},

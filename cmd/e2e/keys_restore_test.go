@@ -58,7 +58,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	keyOf := func(id string) string { return map[bool]string{true: "kept", false: "lost"}[id < "x"] }
 	number := func(id string) int64 { return sqltest.Column[int64](seqd, allocate, keyOf(id), id)[0] }
 
-	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = 'forever')")
+	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (keys = gapless)")
 	app.Exec(table)
 	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h", "x", "y"}
 	for _, id := range ids {

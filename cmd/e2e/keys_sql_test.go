@@ -146,7 +146,7 @@ func TestGaplessNumbers(t *testing.T) {
 	pgserver.Require(t)
 	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off"}})
 	seqd := sqltest.Connect(t, s.DSN())
-	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = '30d')")
+	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (keys = gapless)")
 	pg := postgresWithKeys(t)
 	application := sqltest.Connect(t, pg.DSN("postgres"))
 	numberDocuments(t, application, seqd)

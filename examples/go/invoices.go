@@ -150,7 +150,7 @@ func checkRetain(ctx context.Context) error {
 	err := query(ctx, `SELECT EXISTS (
 		SELECT FROM pg_seclabel WHERE objoid = 'invoices'::regclass AND label ~ 'retain=forever')`, nil, &forever)
 	if err == nil && !forever {
-		return errors.New("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (retain = 'forever')")
+		return errors.New("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (keys = gapless)")
 	}
 
 	return err

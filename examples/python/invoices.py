@@ -106,7 +106,7 @@ def check_retain() -> None:
     (forever,) = seqd.query("""SELECT EXISTS (
         SELECT FROM pg_seclabel WHERE objoid = 'invoices'::regclass AND label ~ 'retain=forever')""")
     if not forever:
-        raise RuntimeError("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (retain = 'forever')")
+        raise RuntimeError("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (keys = gapless)")
 
 
 def time_out(*_: object) -> NoReturn:

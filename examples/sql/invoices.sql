@@ -11,9 +11,9 @@ CREATE ROLE app LOGIN;
 CREATE DATABASE ids;
 \connect ids
 CREATE EXTENSION IF NOT EXISTS seqd_keys;
--- If a request ID expired before its number was stored, the retry would get a new number and leave a gap. To free
--- memory when a year has ended, follow "Deleting old request IDs" in docs/keys.md.
-CREATE SEQUENCE invoices WITH (retain = 'forever');
+-- A gapless sequence rejects a call without a key or a request ID, and keeps request IDs forever. To free memory when
+-- a year has ended, follow "Deleting old request IDs" in docs/keys.md.
+CREATE SEQUENCE invoices WITH (keys = gapless);
 GRANT USAGE, SELECT ON SEQUENCE invoices TO app;
 
 -- in the application's database

@@ -295,7 +295,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	set.walk(reflect.ValueOf(Cluster{Hash: 1}))
 	set.walk(reflect.ValueOf(uniqueCluster())) // see TestSnapshotKeepsUniqueRequests
 
-	for _, w := range append(everyKind()[:3], offlineSequence(30)) {
+	for _, w := range append(everyKind()[:3], offlineSequence(30), gaplessSequence()) {
 		set.walk(reflect.ValueOf(w.(*engine.PutSequence).Sequence))
 	}
 

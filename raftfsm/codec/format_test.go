@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
 )
 
 // TestEntryVersions checks that an entry has a version that the previous release rejects only if it needs one.
@@ -14,9 +15,12 @@ func TestEntryVersions(t *testing.T) {
 	entries["switch"] = Entry{Term: 3, Format: engine.ComparisonFormat}
 	entries["empty comparison"] = Entry{Term: 3, Command: &engine.SetVal{Compare: &engine.Comparison{}}}
 
+	entries["gapless chunk"] = Entry{Term: 3, Chunk: &Chunk{ID: 1, Writes: []engine.Write{gaplessSequence()}}}
+	newer := []string{"setval-compare", "setval-locked", "allocated", "empty comparison", "gapless", "gapless chunk"}
+
 	for name, e := range entries {
 		want := byte(13)
-		if slices.Contains([]string{"setval-compare", "setval-locked", "allocated", "empty comparison"}, name) {
+		if slices.Contains(newer, name) {
 			want = 14
 		}
 
@@ -72,5 +76,35 @@ func TestSnapshotVersions(t *testing.T) {
 			t.Errorf("a backup in format %d has snapshot version %d, and is read as %+v, %v",
 				format, snapshot[0], back, err)
 		}
+	}
+}
+
+// gaplessSequence returns a write that creates a sequence with the option keys=gapless.
+func gaplessSequence() *engine.PutSequence {
+	return &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{
+		OID: 16384, Schema: 2200, Name: "invoices", Owner: 10, Persistence: engine.Permanent,
+		Params:  sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 9999, Cache: 1},
+		Options: &engine.LabelOptions{Keys: engine.GaplessKeys, Retain: engine.RetainForever},
+	}}
+}
+
+// TestBackupOfOptionKeys checks that the previous release is told to reject a backup that it could not read.
+func TestBackupOfOptionKeys(t *testing.T) {
+	put := gaplessSequence()
+	s := storeWith(t, &put.Sequence)
+
+	var backup bytes.Buffer
+	if err := WriteBackup(&backup, BackupInfo{}, Header{}, s, &Cluster{}); err != nil {
+		t.Fatal(err)
+	}
+
+	_, _, back, cluster, err := ReadBackup(&backup)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	db, _ := back.Catalog().DatabaseByOID(5)
+	if seq, _ := db.SequenceByOID(put.Sequence.OID); cluster.Format != 14 || *seq.Options != *put.Sequence.Options {
+		t.Errorf("the backup has format %d, and the options %+v", cluster.Format, seq.Options)
 	}
 }

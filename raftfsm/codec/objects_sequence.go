@@ -96,6 +96,7 @@ func (c *coder) labelOptions(o *engine.LabelOptions) {
 		raw(c, 4, &secret)
 		unsigned(c, 5, &o.Retain)
 		unsigned(c, 6, &o.Offline) // since format 9
+		unsigned(c, 7, &o.Keys)    // since format 14
 	})
 
 	if c.decoded() {
@@ -114,6 +115,8 @@ func checkLabelOptions(o *engine.LabelOptions, secret int) error {
 	switch {
 	case !o.Values.Valid():
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"values\" option", o.Values)
+	case !o.Keys.Valid():
+		return fmt.Errorf("sequence has an unknown value (%d) for the \"keys\" option", o.Keys)
 	case o.Shift > 32 || secret != wantSecret:
 		return fmt.Errorf("sequence has an invalid value for the \"shift\" option (%d) or the \"secret\" option (%d bytes)",
 			o.Shift, secret)

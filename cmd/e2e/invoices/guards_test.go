@@ -45,8 +45,8 @@ func (s *site) checkGuards(t *testing.T, p program) {
 		p.expect(t, sockets, args, wantStatus, want...)
 	}
 
-	const hint = "ALTER SEQUENCE invoices SET (retain = 'forever')"
-	inSeqd("ALTER SEQUENCE invoices SET (retain = '30d', audit = blocks)")
+	const hint = "ALTER SEQUENCE invoices SET (keys = gapless)"
+	inSeqd("ALTER SEQUENCE invoices RESET (keys), SET (retain = '30d', audit = blocks)")
 	expect("retry", 1, hint)
 	inSeqd(hint)
 

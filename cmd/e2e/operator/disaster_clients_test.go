@@ -18,7 +18,7 @@ import (
 
 const applicationSchema = `CREATE EXTENSION seqd_keys;
 CREATE SEQUENCE orders; CREATE SEQUENCE events CACHE 20 WITH (order = node);
-CREATE SEQUENCE tickets; CREATE SEQUENCE invoices WITH (retain = 'forever');
+CREATE SEQUENCE tickets; CREATE SEQUENCE invoices WITH (keys = gapless);
 `
 
 // applicationFile is the file for seqd advance. Its parameters are the addresses of seqd and of the

@@ -10,7 +10,7 @@ import (
 )
 
 // addKeys declares seqd's own extension seqd_keys (see package keyext). Every function is available, whichever
-// version of the extension is installed.
+// version of the extension is installed. None is strict, because the sequence option "keys" makes NULL an error.
 func (t *extensionTables) addKeys() {
 	x := &Extension{
 		Name:      engine.KeysExtension,
@@ -31,7 +31,6 @@ func (t *extensionTables) addKeys() {
 			Source:     x.Name + "." + source,
 			Kind:       'f',
 			Volatility: 'v',
-			Strict:     true,
 			Result:     result,
 			Args:       args,
 			OID:        uint32(engine.ExtensionOID(fmt.Sprint(x.Name, ".", name, args))),

@@ -2,6 +2,7 @@ package function
 
 import (
 	"math"
+	"slices"
 
 	"seqd/engine"
 	"seqd/engine/acl"
@@ -21,6 +22,10 @@ func init() {
 
 // nextKeyed implements nextval with a key and an optional request ID.
 func nextKeyed(s Session, _ *Call, a []Value) (Value, error) {
+	if slices.ContainsFunc(a, Value.IsNull) {
+		return Value{}, rejectNull(s, a[0], a[1].IsNull())
+	}
+
 	var requests []string
 	if len(a) == 3 {
 		requests = []string{a[2].Text()}
@@ -34,9 +39,34 @@ func nextKeyed(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewInt(values[0]), nil
 }
 
+// rejectNull returns an error for a call whose key, or else request ID, is NULL, if the sequence's option "keys"
+// requires that argument. Otherwise the result of such a call is NULL.
+func rejectNull(s Session, sequence Value, keyIsNull bool) error {
+	if sequence.IsNull() {
+		return nil
+	}
+
+	seq, ok := s.Database().SequenceByOID(engine.OID(sequence.OID()))
+	missing := engine.RequestArgument
+	switch {
+	case !ok || seq.KeyUse() == engine.AnyCalls:
+		return nil
+	case keyIsNull:
+		missing = engine.KeyArgument
+	case seq.KeyUse() != engine.GaplessKeys:
+		return nil
+	}
+
+	return engine.ErrMissingArgument(seq, s.Regclass(seq.OID).Text(), missing).WithDetail("The %s is NULL.", missing)
+}
+
 // nextKeyedArray implements nextvals with keys and optional request IDs. The result has one dimension. A NULL key or
-// request ID gives a NULL element, as it does in nextval.
+// request ID gives a NULL element or an error, as it does in nextval.
 func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
+	if slices.ContainsFunc(a, Value.IsNull) {
+		return Value{}, rejectNull(s, a[0], a[1].IsNull())
+	}
+
 	elems := a[1].Array().Elems
 	var ids []Value
 	if len(a) == 3 {
@@ -59,6 +89,9 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	requests := make([]string, 0, len(ids))
 	for i, key := range elems {
 		if isNull(i) {
+			if err := rejectNull(s, a[0], key.IsNull()); err != nil {
+				return Value{}, err
+			}
 			continue
 		}
 		keys = append(keys, key.Text())

@@ -79,6 +79,12 @@ var Options = []*Option{
 		field:    fieldOf(func(l *Label) *[16]byte { return &l.Secret }, parseSecret, formatSecret),
 	},
 	{
+		Name: "keys",
+		Hint: "Use keys=counters to require a key in every call, or keys=gapless to require a key and a request ID. " +
+			"To remove the option, use ALTER SEQUENCE ... RESET (keys).",
+		field: fieldOf(func(l *Label) *engine.KeyUse { return &l.Keys }, engine.ParseKeyUse, engine.KeyUse.String),
+	},
+	{
 		Name: "retain",
 		Hint: "Specify a whole number of minutes, hours or days, as in retain=90min, retain=12h or retain=30d, " +
 			"or use retain=forever.",

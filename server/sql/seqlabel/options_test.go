@@ -11,7 +11,7 @@ const secret = "000102030405060708090a0b0c0d0e0f"
 
 // examples are labels that together give every option a value other than its default.
 var examples = []string{
-	"order=node offline=90s audit=blocks retain=2d",
+	"order=node offline=90s audit=blocks keys=counters retain=2d",
 	"values=time epoch=2020-01-01 shift=20",
 	"values=shuffled secret=" + secret,
 }

@@ -1,0 +1,90 @@
+package options
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
+	"seqd/cmd/e2e/harness/tooltest"
+)
+
+// TestOptionKeysStopsFastPaths repeats each call until the server answers it on a fast path, and then sets the option.
+func TestOptionKeysStopsFastPaths(t *testing.T) {
+	db := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s CACHE 1000 WITH (order = node)")
+	for node := range nodes {
+		s := db.on(node)
+		for _, call := range []string{"SELECT nextval('s')", "SELECT nextval('s', 'k')"} {
+			for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheStatement, pgx.QueryExecModeSimpleProtocol} {
+				db.Exec("ALTER SEQUENCE s RESET (keys)")
+				for range 5 {
+					s.Exec(call, mode)
+				}
+
+				db.Exec("ALTER SEQUENCE s SET (keys = gapless)")
+				if err := s.TryExec(call, mode); sqltest.Code(err) != "22023" {
+					t.Errorf("node %d, %s in mode %s: got %v, want 22023", node, call, mode, err)
+				}
+			}
+		}
+	}
+}
+
+// TestOptionKeysStopsWaitingCalls checks the calls that were admitted before the option was committed.
+// Calls with a key do not wait for ALTER SEQUENCE.
+func TestOptionKeysStopsWaitingCalls(t *testing.T) {
+	db := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
+	for node := range nodes {
+		for _, call := range []string{"nextval('s')", "seqd.nextval_range('s', 2)"} {
+			s := db.on(node)
+			db.Exec("ALTER SEQUENCE s RESET (keys)")
+			db.Exec("BEGIN; ALTER SEQUENCE s SET (keys = gapless)")
+
+			result := make(chan error, 1)
+			go func() { result <- s.TryExec("SELECT " + call) }()
+			watcher := db.on(node)
+			sqltest.Eventually(t, call+" waits", func() bool {
+				return sqltest.Value[bool](watcher.Conn,
+					"SELECT count(*) > 0 FROM pg_stat_activity WHERE pid = $1 AND state = 'active'", s.PgConn().PID())
+			})
+
+			db.Exec("COMMIT")
+			if err := <-result; sqltest.Code(err) != "22023" {
+				t.Errorf("node %d, %s: got %v, want 22023", node, call, err)
+			}
+		}
+	}
+}
+
+func TestOptionKeysSurvivesCopies(t *testing.T) {
+	pgserver.Require(t)
+	db := newDatabase(t, `CREATE EXTENSION seqd_keys; CREATE SEQUENCE tickets; CREATE SEQUENCE invoices WITH (keys = gapless)`)
+	db.script(`SELECT nextval('tickets'), nextval('tickets', 'k'), nextval('invoices', 'k', 'first')
+		ALTER SEQUENCE tickets SET (keys = counters)`)
+
+	const check = `LABELOF invoices => keys=gapless retain=forever
+		LABELOF tickets => keys=counters
+		SELECT nextval('tickets') => 22023
+		SELECT nextval('invoices', 'k') => 22023
+		SELECT nextval('invoices', 'k', 'first'), nextval('invoices', 'k', 'second'), nextval('tickets', 'k') => 1 2 2`
+
+	dump := filepath.Join(t.TempDir(), "dump")
+	_, err := pgserver.Run(t, "", "pg_dump", "-Fc", "-f", dump, db.dsn(1))
+	must.OK(t, err)
+	restored := newDatabase(t, "")
+	_, err = pgserver.Run(t, "", "pg_restore", "--exit-on-error", "-d", restored.dsn(1), dump)
+	must.OK(t, err)
+	restored.script(check)
+
+	source := newDatabase(t, "CREATE SEQUENCE tickets; CREATE SEQUENCE invoices; SELECT setval('tickets', 50), setval('invoices', 60)")
+	tooltest.Seqd(t, 0, "sync", "--from", source.dsn(0), "--to", restored.dsn(0))
+	restored.script(`SELECT last_value >= 60 FROM invoices => t
+		LABELOF invoices => keys=gapless retain=forever`)
+
+	template := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices WITH (keys = gapless)")
+	template.Close()
+	newDatabaseFrom(t, template.name, "").script("SELECT nextval('invoices', 'k') => 22023")
+}
