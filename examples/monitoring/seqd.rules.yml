@@ -30,22 +30,28 @@ groups:
           runbook: docs/runbook.md#node-unavailable
 
       - alert: SeqdNodeAway
+        # In this alert and the next, the label "node" is always the follower. If the target has its own label "node",
+        # as is common on Kubernetes, Prometheus renames that of seqd to "exported_node".
         expr: |
-          seqd_follower_answers == 0
-          or up == 0 and on (job, instance) last_over_time(seqd_info[1d]) unless on (job, namespace) seqd_follower_answers == 0
+          label_replace(seqd_follower_answers == 0, "node", "$1", "exported_node", "(.+)")
+          or max without (node) (up) == 0 and on (job, instance) last_over_time(seqd_info[1d])
+          unless on (job, namespace) seqd_follower_answers == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
+          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }}{{ range printf `seqd_follower_info{instance=%q,node=%q,exported_node=''} or seqd_follower_info{instance=%[1]q,exported_node=%[2]q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
           description: The cluster stays available as long as a majority of its voters is up.
           runbook: docs/runbook.md#node-down
 
       - alert: SeqdNodeBehind
-        expr: seqd_follower_behind_entries > 10000 and on (job, instance, node) seqd_follower_answers == 1
+        expr: |
+          label_replace(
+            seqd_follower_behind_entries > 10000 and seqd_follower_answers == 1, "node", "$1", "exported_node", "(.+)"
+          )
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
+          summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{instance=%q,node=%q,exported_node=''} or seqd_follower_info{instance=%[1]q,exported_node=%[2]q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
           description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
           runbook: docs/runbook.md#replication-lag
 
@@ -169,6 +175,22 @@ groups:
           summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} is not attached to its archive"
           description: Nodes have --archive, but the archive does not protect the cluster. seqd cluster status shows why.
           runbook: docs/runbook.md#archive-alerts
+
+      - alert: SeqdBackupTooOld
+        # The range keeps the backups of a node that is down or was replaced. A cluster without any backup reports 0,
+        # which counts once the cluster is two days old.
+        expr: |
+          time() - max by (job, namespace) (max_over_time(seqd_last_backup_timestamp_seconds[2d])) > 2 * 86400
+          and on (job, namespace) seqd_last_backup_timestamp_seconds
+          and on (job, namespace) (
+            seqd_last_backup_timestamp_seconds > 0 or last_over_time(seqd_last_backup_timestamp_seconds[1d] offset 2d)
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} has had no backup for two days"
+          description: No node has completed a backup. Check the job that runs seqd backup.
+          runbook: docs/runbook.md#old-backup
 
       - alert: SeqdSequenceEnded
         expr: seqd_sequence_ending == 1 and seqd_sequence_values_left == 0

@@ -77,6 +77,40 @@ tests:
               runbook: docs/runbook.md#node-down
       - {eval_time: 10m, alertname: SeqdNodeBehind}
 
+  - name: the targets have their own label node
+    interval: 15s
+    input_series:
+      - {series: 'seqd_follower_answers{job="seqd", instance="a", node="host1", exported_node="b"}', values: '0x20'}
+      - {series: 'seqd_follower_answers{job="seqd", instance="a", node="host1", exported_node="c"}', values: '1x20'}
+      - {series: 'seqd_follower_behind_entries{job="seqd", instance="a", node="host1", exported_node="b"}', values: '90000x20'}
+      - {series: 'seqd_follower_behind_entries{job="seqd", instance="a", node="host1", exported_node="c"}', values: '20000x20'}
+      - {series: 'seqd_follower_info{job="seqd", instance="a", node="host1", exported_node="b", address="10.0.0.2:5533"}', values: '1x20'}
+      - {series: 'seqd_follower_info{job="seqd", instance="a", node="host1", exported_node="c", address="10.0.0.3:5533"}', values: '1x20'}
+      - {series: 'up{job="alone", instance="d", node="host4"}', values: '1x4 0x16'}
+      - {series: 'seqd_info{job="alone", instance="d", node="host4", version="1", leader="d"}', values: '1x4'}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: SeqdNodeAway
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a, node: b, exported_node: b}
+            exp_annotations:
+              summary: 'seqd: b at 10.0.0.2:5533 is unreachable from the leader'
+              description: The cluster stays available as long as a majority of its voters is up.
+              runbook: docs/runbook.md#node-down
+          - exp_labels: {severity: warning, job: alone, instance: d}
+            exp_annotations:
+              summary: 'alone: d is down'
+              description: The cluster stays available as long as a majority of its voters is up.
+              runbook: docs/runbook.md#node-down
+      - eval_time: 4m
+        alertname: SeqdNodeBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a, node: c, exported_node: c}
+            exp_annotations:
+              summary: 'seqd: c at 10.0.0.3:5533 is 20k entries behind'
+              description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
+              runbook: docs/runbook.md#replication-lag
+
   - name: a sequence is nearly exhausted
     interval: 15s
     input_series:

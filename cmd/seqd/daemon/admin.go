@@ -66,7 +66,8 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusalAuditor, claim *
 	w.server = admin.New(admin.Config{
 		Version:        cfg.Version,
 		State:          w.state,
-		NextvalLatency: latency.Nextval.Read,
+		NextvalLatency: latency.ReadAll,
+		KeyedLatency:   latency.Keyed.Read,
 		TurnedAway:     refused.callbackFor("admin"),
 		Logger:         logger,
 		Console:        &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil},

@@ -15,10 +15,10 @@ func TestEveryPathIsTimed(t *testing.T) {
 	prepareLoads(t, c, " CACHE 1000000")
 
 	timed := func(request []byte, ready int) bool {
-		before, _, _ := latency.Nextval.Read()
-		for range 1_000_000 {
+		before, _, _ := latency.ReadAll()
+		for range 100_000 {
 			c.ask(request, ready)
-			if count, _, _ := latency.Nextval.Read(); count > before {
+			if count, _, _ := latency.ReadAll(); count > before {
 				return true
 			}
 		}
@@ -34,7 +34,21 @@ func TestEveryPathIsTimed(t *testing.T) {
 		}
 	}
 
-	if !timed(encode(t, &pgproto3.Query{String: "SELECT nextval('s') + 1"}), 1) {
-		t.Error("the slow path is never timed")
+	query := func(sql string) []byte { return encode(t, &pgproto3.Query{String: sql}) }
+	c.ask(query("CREATE EXTENSION IF NOT EXISTS seqd_keys; CREATE SEQUENCE timed"), 1)
+	for call, keyed := range map[string]bool{
+		"nextval('timed') + 1":            false,
+		"seqd.nextval_range('timed', 10)": false,
+		"nextval('timed', 'k')":           true,
+		"nextval('timed', 'k', 'r')":      true,
+		"nextvals('timed', '{k,l}')":      true,
+	} {
+		before, _, _ := latency.Keyed.Read()
+		if !timed(query("SELECT "+call), 1) {
+			t.Errorf("%s is never timed", call)
+		}
+		if after, _, _ := latency.Keyed.Read(); (after > before) != keyed {
+			t.Errorf("%s has added %d to the calls with a key", call, after-before)
+		}
 	}
 }

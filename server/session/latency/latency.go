@@ -1,4 +1,4 @@
-// Package latency keeps a sampled histogram of the duration of nextval.
+// Package latency keeps sampled histograms of the duration of nextval.
 //
 // Reading the clock takes longer than a typical nextval, so a busy server times only some calls. The decision to
 // time a call is made before the call runs, from a hash that is unrelated to its duration. A call that is timed with
@@ -14,8 +14,22 @@ import (
 	"time"
 )
 
-// Nextval is the histogram of all sessions of this process. It is global so that sessions need no pointer to it.
-var Nextval Histogram
+// These histograms cover all sessions of this process. They are global so that sessions need no pointer to them. Each
+// has its own sampling rate, so a flood of plain calls does not hide the few slow calls with a key.
+var (
+	Plain Histogram // Calls without a key, including ranges.
+	Keyed Histogram // Calls with a key.
+)
+
+// ReadAll is like Histogram.Read for the sum of Plain and Keyed.
+func ReadAll() (count uint64, seconds float64, buckets map[float64]uint64) {
+	count, seconds, buckets = Plain.Read()
+	keyedCount, keyedSeconds, keyedBuckets := Keyed.Read()
+	for bound, n := range keyedBuckets {
+		buckets[bound] += n
+	}
+	return count + keyedCount, seconds + keyedSeconds, buckets
+}
 
 // bounds holds the inclusive upper bounds of the buckets.
 var bounds = func() (list []time.Duration) {

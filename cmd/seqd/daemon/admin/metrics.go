@@ -173,7 +173,9 @@ var (
 	keyNearDesc = sequenceDesc("key_nearly_exhausted",
 		"1 if the usage of one of the sequence's per-key counters has reached the --warn-used percentage, otherwise 0.")
 	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds",
-		"Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
+		"Time that nextval, nextvals and seqd.nextval_range took on this node, with or without a key, including waits for the leader, the Raft log, the archive and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
+	keyedLatencyDesc = prometheus.NewDesc("seqd_keyed_nextval_seconds",
+		"The part of seqd_nextval_seconds for the calls that pass a key, with or without a request ID.", nil, nil)
 	addressDesc = prometheus.NewDesc("seqd_follower_info",
 		"Always 1. The labels give the ID and the cluster address of a follower.", []string{"node", "address"}, nil)
 	infoDesc = prometheus.NewDesc("seqd_info",
@@ -196,7 +198,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 
 	for _, d := range []*prometheus.Desc{reasonDesc, errorsDesc, answersDesc, behindDesc, freeDesc,
 		sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc,
-		keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
+		keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, keyedLatencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 
@@ -234,6 +236,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if c.NextvalLatency != nil {
 		count, seconds, buckets := c.NextvalLatency()
 		to <- prometheus.MustNewConstHistogram(latencyDesc, count, seconds, buckets)
+		count, seconds, buckets = c.KeyedLatency()
+		to <- prometheus.MustNewConstHistogram(keyedLatencyDesc, count, seconds, buckets)
 	}
 
 	emit := func(d *prometheus.Desc, value float64, labels ...string) {
