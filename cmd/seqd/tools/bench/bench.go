@@ -135,6 +135,9 @@ func (r *runner) open(ctx context.Context) {
 			r.markDead(i, "setup failed: "+err.Error())
 			continue
 		}
+		if choice := t.Choice(); choice != "" {
+			r.Notify(t.Info.Name + ": " + choice)
+		}
 
 		for j, earlier := range r.Targets[:i] {
 			r.related = r.related || (!r.dead[j] && t.Related(ctx, earlier))

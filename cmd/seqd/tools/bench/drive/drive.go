@@ -184,6 +184,27 @@ func (f *Fleet) Take() *Tally {
 	return all
 }
 
+// completeMax limits the values that Complete allocates in one session, and so the time that it takes.
+const completeMax = 100_000
+
+// Complete prepares the sessions for Close, which cuts them short. It leaves each session with as many cached values as
+// it would have had at its planned end. That takes at most one statement, because only the remainder of a whole cache
+// matters. Complete returns the number of values that it has allocated. It does nothing for long sessions.
+func (f *Fleet) Complete(cache int64) (values int64, err error) {
+	var wg sync.WaitGroup
+	errs := make([]error, len(f.clients))
+	for i, c := range f.clients {
+		if n := c.valuesLeft() % cache; c.conn != nil && c.gotValue && n > 0 && n <= completeMax {
+			values += n
+			sql := fmt.Sprintf("SELECT pg_catalog.count(%s) FROM pg_catalog.generate_series(1, %d)", f.load.nextval(), n)
+			wg.Go(func() { errs[i] = c.execute(query(sql), time.Now().Add(answerTimeout)) })
+		}
+	}
+
+	wg.Wait()
+	return values, first(errs)
+}
+
 // Close closes all sessions. It returns how many of them ended with a plain disconnect, and how many with DISCARD
 // ALL. Sessions that never received a value are not counted.
 func (f *Fleet) Close() (ends, discards int64) {
@@ -275,7 +296,19 @@ func (c *client) prepare(deadline time.Time) error {
 		return nil
 	}
 
-	answer, err := c.conn.roundTrip(c.parse, deadline)
+	return c.execute(c.parse, deadline)
+}
+
+// valuesLeft returns the number of values that the session would allocate before its planned end.
+func (c *client) valuesLeft() int64 {
+	load := &c.fleet.load
+	pipelines := (max(c.renewAt-c.since, 0) + load.Depth - 1) / load.Depth
+	return int64(pipelines) * int64(load.Depth) * int64(load.Batch)
+}
+
+// execute sends a message that is not measured, and that must succeed.
+func (c *client) execute(message []byte, deadline time.Time) error {
+	answer, err := c.conn.roundTrip(message, deadline)
 	if err != nil {
 		return err
 	}
@@ -400,12 +433,8 @@ func (c *client) renew(ctx context.Context, until time.Time) error {
 }
 
 func (c *client) discard(deadline time.Time) error {
-	answer, err := c.conn.roundTrip(discardAll, deadline)
-	if err != nil {
-		return err
-	}
-	if answer.SQLState != "" {
-		return fmt.Errorf("DISCARD ALL: %s (SQLSTATE %s)", answer.Message, answer.SQLState)
+	if err := c.execute(discardAll, deadline); err != nil {
+		return fmt.Errorf("DISCARD ALL: %w", err)
 	}
 	if c.gotValue {
 		c.tally.Discards++

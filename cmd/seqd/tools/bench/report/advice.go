@@ -91,10 +91,34 @@ func (v *page) advice() []advice {
 			}
 		}
 
+		a.Facts = append(a.Facts, v.measuredNode(t)...)
 		list = append(list, a)
 	}
 
 	return list
+}
+
+// measuredNode says which node of a seqd cluster a target is. It adds that the other role needs its own measurement,
+// unless the run has one.
+func (v *page) measuredNode(t result.Target) []fact {
+	if t.Kind != "seqd" || t.Role == "" {
+		return nil
+	}
+
+	text := fmt.Sprintf("This is the answer for %s (%s).", t.DSN, t.Role)
+	hasRole := func(role string) bool {
+		return slices.ContainsFunc(v.Targets, func(other result.Target) bool { return other.Role == role })
+	}
+	switch {
+	case t.Role == "leader" && !hasRole("follower"):
+		text += " A follower needs its own answer, because it asks the leader for each refill, so its clients gain more from a CACHE. " +
+			"To measure one, connect to it, or list all nodes with target_session_attrs=standby."
+	case t.Role == "follower" && !hasRole("leader"):
+		text += " The leader needs its own answer, because its clients gain less from a CACHE. " +
+			"To measure it, list all nodes with target_session_attrs=primary."
+	}
+
+	return []fact{{"Node", text}}
 }
 
 // explain returns the evidence for a decision's verdict, and its costs or the next step.
@@ -249,7 +273,7 @@ func (v *page) costs(d decision) []fact {
 	}
 
 	if worst != nil {
-		lost += fmt.Sprintf(" With %s, %s of the sequence's values were lost.",
+		lost += fmt.Sprintf(" With %s, %s of the sequence's values are lost.",
 			sessionPhrase(v.Points[worst.point]), percent(worst.lost/(1000+worst.lost)))
 	}
 	if known(c.perKill) {

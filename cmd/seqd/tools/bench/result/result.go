@@ -4,6 +4,7 @@ package result
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -105,6 +106,19 @@ type Point struct {
 	Insert bool `json:"insert,omitempty"`
 }
 
+// ValuesPerSession returns the mean number of values that a session receives before it reconnects or runs DISCARD ALL.
+// It is infinite for long sessions. A session has from 1 to 2·Every-1 statements, rounded up to whole pipelines.
+func (p Point) ValuesPerSession() float64 {
+	if p.Every == 0 {
+		return math.Inf(1)
+	}
+
+	longest, depth := float64(2*p.Every-1), float64(max(p.Depth, 1))
+	full := math.Floor(longest / depth)
+	pipelines := (full + 1) * (longest - full*depth/2) / longest
+	return pipelines * depth * float64(p.Batch)
+}
+
 // Sample is one measurement: one server, one workload, one round. A nil field was not measured.
 type Sample struct {
 	Target int `json:"target"` // index in Run.Targets
@@ -129,7 +143,7 @@ type Sample struct {
 	LogSyncs   *int64 `json:"log_syncs,omitempty"`
 
 	// SessionEnds counts disconnects, including those at the end of the measurement. It ignores sessions that never
-	// received a value.
+	// received a value. Lost therefore says what a session loses, but must not be divided by Drawn.
 	SessionEnds int64 `json:"session_ends"`
 	Discards    int64 `json:"discards"` // DISCARD ALL statements in sessions that had received values
 	Lost        Lost  `json:"lost"`
