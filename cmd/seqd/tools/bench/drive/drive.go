@@ -184,20 +184,24 @@ func (f *Fleet) Take() *Tally {
 	return all
 }
 
-// completeMax limits the values that Complete allocates in one session, and so the time that it takes.
-const completeMax = 100_000
+// completeMax limits the values that Complete allocates in one session, and so the time that it takes. With a larger
+// CACHE and sessions that are as long, a session can appear to lose up to a whole cache instead of half of one.
+const completeMax = 1_000_000
 
 // Complete prepares the sessions for Close, which cuts them short. It leaves each session with as many cached values as
 // it would have had at its planned end. That takes at most one statement, because only the remainder of a whole cache
 // matters. Complete returns the number of values that it has allocated. It does nothing for long sessions.
-func (f *Fleet) Complete(cache int64) (values int64, err error) {
+func (f *Fleet) Complete(ctx context.Context, cache int64) (values int64, err error) {
 	var wg sync.WaitGroup
 	errs := make([]error, len(f.clients))
 	for i, c := range f.clients {
 		if n := c.valuesLeft() % cache; c.conn != nil && c.gotValue && n > 0 && n <= completeMax {
 			values += n
 			sql := fmt.Sprintf("SELECT pg_catalog.count(%s) FROM pg_catalog.generate_series(1, %d)", f.load.nextval(), n)
-			wg.Go(func() { errs[i] = c.execute(query(sql), time.Now().Add(answerTimeout)) })
+			wg.Go(func() {
+				defer context.AfterFunc(ctx, c.conn.cancel)()
+				errs[i] = c.execute(query(sql), time.Now().Add(answerTimeout))
+			})
 		}
 	}
 

@@ -107,7 +107,9 @@ func (v *page) measuredNode(t result.Target) []fact {
 
 	text := fmt.Sprintf("This is the answer for %s (%s).", t.DSN, t.Role)
 	hasRole := func(role string) bool {
-		return slices.ContainsFunc(v.Targets, func(other result.Target) bool { return other.Role == role })
+		return slices.ContainsFunc(v.Targets, func(other result.Target) bool {
+			return other.Role == role && other.Problem == ""
+		})
 	}
 	switch {
 	case t.Role == "leader" && !hasRole("follower"):

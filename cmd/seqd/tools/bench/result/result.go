@@ -127,7 +127,8 @@ type Sample struct {
 
 	Values int64 `json:"values"` // number of values received, excluding the warm-up
 	// The field Drawn is the number of sequence values that the clients received. It includes the warm-up period,
-	// as do the fields SessionEnds, Discards, Lost, LogRecords and LogSyncs.
+	// as do the fields SessionEnds, Discards, Lost, LogRecords and LogSyncs. It also includes the values that sessions
+	// have used up before they were cut short.
 	Drawn      int64   `json:"drawn"`
 	Statements int64   `json:"statements"` // statements that completed without an error
 	Seconds    float64 `json:"seconds"`    // wall-clock time under load
