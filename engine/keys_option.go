@@ -49,7 +49,8 @@ func (s *Sequence) KeyUse() KeyUse {
 
 // Permits reports whether a call with keys has all the arguments that k requires.
 func (k KeyUse) Permits(call *KeyCall) bool {
-	return k != GaplessKeys || call.Idempotent || len(call.Requests) == len(call.Keys)
+	hasRequests := call.Idempotent || len(call.Requests) == len(call.Keys)
+	return k != GaplessKeys || (hasRequests && !call.HasEmptyRequest())
 }
 
 // The arguments that ErrMissingArgument can name.

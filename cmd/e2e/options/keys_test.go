@@ -48,7 +48,7 @@ func TestOptionKeysStopsWaitingCalls(t *testing.T) {
 			watcher := db.on(node)
 			sqltest.Eventually(t, call+" waits", func() bool {
 				return sqltest.Value[bool](watcher.Conn,
-					"SELECT count(*) > 0 FROM pg_stat_activity WHERE pid = $1 AND state = 'active'", s.PgConn().PID())
+					"SELECT count(*) > 0 FROM pg_locks WHERE pid = $1 AND NOT granted", s.PgConn().PID())
 			})
 
 			db.Exec("COMMIT")

@@ -24,6 +24,7 @@ func TestOptionKeysRejectsIncompleteCalls(t *testing.T) {
 		{"nextval('s', 'k', NULL) IS NULL", "[[t]]", needsRequest},
 		{"nextvals('s', '{k}', NULL) IS NULL", "[[t]]", needsRequest},
 		{"nextvals('s', '{k,k}', '{q,NULL}')", "[[{1,NULL}]]", needsRequest},
+		{"nextval('s', 'k', '')", "22023 request ID must not be empty", needsRequest},
 		{"nextval('s', '', 'r')", "[[1]]", "[[1]]"},
 		{"nextvals('s', '{k}', '{r}')", "[[{1}]]", "[[{1}]]"},
 		{"nextvals('s', '{k,k}', '{q,r}')", "[[{1,2}]]", "[[{1,2}]]"},
@@ -91,6 +92,17 @@ func TestOptionKeysOnASequenceInUse(t *testing.T) {
 	b.expect("SELECT nextval('s', 'k', 'r'), nextval('s', 'k', 'new')", "[[2 3]]")
 	a.expect("BEGIN; ALTER SEQUENCE s RESET (keys); SELECT nextval('s')", "[[101]]")
 	a.expect("ROLLBACK; SELECT nextval('s')", needsKey)
+}
+
+func TestOptionKeysAndColumnDefaults(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp+`; CREATE TABLE t (a serial, b int GENERATED ALWAYS AS IDENTITY, c bigint DEFAULT nextval('s', 'k'));
+		ALTER SEQUENCE s OWNED BY t.c`, "")
+	c.expect("ALTER SEQUENCE t_a_seq SET (keys = gapless)", `55000 cannot set keys=gapless on sequence "t_a_seq", because column "a"`)
+	c.expect("ALTER SEQUENCE t_b_seq SET (keys = counters)", `column "b"`)
+	c.expect("ALTER TABLE t ALTER a DROP DEFAULT; ALTER SEQUENCE t_a_seq SET (keys = gapless)", "")
+	c.expect("ALTER SEQUENCE s SET (keys = counters)", "")
+	c.expect("INSERT INTO t (a) VALUES (5) RETURNING *", "[[5 1 1]]")
 }
 
 func TestOptionKeysPermitsRepairs(t *testing.T) {
