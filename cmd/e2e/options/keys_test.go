@@ -84,7 +84,24 @@ func TestOptionKeysSurvivesCopies(t *testing.T) {
 	restored.script(`SELECT last_value >= 60 FROM invoices => t
 		LABELOF invoices => keys=gapless retain=forever`)
 
+	bare := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices; CREATE SEQUENCE tickets WITH (keys = gapless)")
+	sync := []string{"sync", "--from", db.dsn(0), "--to", bare.dsn(1)}
+	tooltest.WantLine(t, tooltest.Seqd(t, 1, append(sync, "--check", "--only", "invoices")...), "behind", "keys = 'gapless'")
+	tooltest.WantLine(t, tooltest.Seqd(t, 1, sync...), "failed", "tickets", "keys=counters")
+	bare.Exec("ALTER SEQUENCE tickets RESET (keys, retain)")
+	tooltest.Seqd(t, 0, sync...)
+	tooltest.Seqd(t, 0, append(sync, "--check")...)
+	bare.script(check)
+
 	template := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices WITH (keys = gapless)")
 	template.Close()
 	newDatabaseFrom(t, template.name, "").script("SELECT nextval('invoices', 'k') => 22023")
+}
+
+// TestDoctorIgnoresTheOrdinaryCounter checks for a false alarm: the stored numbers come from a key.
+func TestDoctorIgnoresTheOrdinaryCounter(t *testing.T) {
+	db := newDatabase(t, `CREATE EXTENSION seqd_keys; CREATE TABLE t (n bigint PRIMARY KEY);
+		CREATE SEQUENCE s OWNED BY t.n WITH (keys = counters)`)
+	db.Exec("INSERT INTO t SELECT nextval('s', 'k') FROM generate_series(1, 5)")
+	tooltest.Seqd(t, 0, "doctor", db.dsn(0))
 }

@@ -72,6 +72,8 @@ type Sequence struct {
 	Alterable bool // whether the current role has the privileges of the owner, which ALTER SEQUENCE requires
 	// Values is "time" or "shuffled" if a sequence in seqd has that label option, and "" otherwise.
 	Values string
+	// Keys and Retain are seqd's label options of the same names, or "" if they are not set.
+	Keys, Retain string
 
 	Last   int64 // last_value: the last value returned or, if Called is false, the next one
 	Called bool

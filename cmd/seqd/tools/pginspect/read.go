@@ -60,7 +60,7 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
-	if err := r.readValueKinds(ctx); err != nil {
+	if err := r.readLabels(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the labels of the sequences: %w", err)
 	}
 
@@ -132,14 +132,17 @@ func (r *reader) readSequences(ctx context.Context) error {
 // It does not return the secret of a shuffled sequence.
 const ValuesSQL = `CASE WHEN label LIKE '%values=time%' THEN 'time' WHEN label LIKE '%values=shuffled%' THEN 'shuffled' ELSE '' END`
 
-// readValueKinds sets Sequence.Values. On PostgreSQL, no label has the provider seqd.
-func (r *reader) readValueKinds(ctx context.Context) error {
+// KeyOptionsSQL is a list of two expressions like ValuesSQL, for the options "keys" and "retain".
+const KeyOptionsSQL = `coalesce(substring(label, 'keys=([^ ]+)'), ''), coalesce(substring(label, 'retain=([^ ]+)'), '')`
+
+// readLabels sets the label options of the sequences. On PostgreSQL, no label has the provider seqd.
+func (r *reader) readLabels(ctx context.Context) error {
 	var oid uint32
-	var values string
-	err := r.conn.Each(ctx, "SELECT objoid, "+ValuesSQL+
-		" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values}, func() {
+	var values, keys, retain string
+	err := r.conn.Each(ctx, "SELECT objoid, "+ValuesSQL+", "+KeyOptionsSQL+
+		" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values, &keys, &retain}, func() {
 		if s := r.sequences[oid]; s != nil {
-			s.Values = values
+			s.Values, s.Keys, s.Retain = values, keys, retain
 		}
 	})
 	// insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
