@@ -127,10 +127,12 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 		return err
 	}
 
-	var ok bool
-	err = query(ctx, `SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')
-		OR coalesce(max(last_value), 0) >= $1 FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = $2`,
-		[]any{highest, key}, &ok)
+	var ok, isSeqd bool
+	err = query(ctx, `SELECT coalesce(max(last_value), 0) >= $1, version() ~ 'seqd'
+		FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = $2`, []any{highest, key}, &ok, &isSeqd)
+	if err == nil && !ok && isSeqd {
+		err = query(ctx, "SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')", nil, &ok)
+	}
 	if err != nil {
 		return err
 	}
@@ -144,10 +146,10 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 }
 
 // checkRetain fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without
-// an error.
+// an error. They never expire in the extension for PostgreSQL.
 func checkRetain(ctx context.Context) error {
 	var forever bool
-	err := query(ctx, `SELECT EXISTS (
+	err := query(ctx, `SELECT version() !~ 'seqd' OR EXISTS (
 		SELECT FROM pg_seclabel WHERE objoid = 'invoices'::regclass AND label ~ 'retain=forever')`, nil, &forever)
 	if err == nil && !forever {
 		return errors.New("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (keys = gapless)")

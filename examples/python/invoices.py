@@ -91,9 +91,10 @@ def check_imported(shop: Connection, key: str) -> None:
     if key in checked_keys:
         return
     [(highest,)] = shop.execute("SELECT coalesce(max(number), 0) FROM documents WHERE number_key = %s", [key])
-    (ok,) = seqd.query("""SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')
-        OR coalesce(max(last_value), 0) >= %s FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = %s""",
-                       highest, key)
+    ok, is_seqd = seqd.query("""SELECT coalesce(max(last_value), 0) >= %s, version() ~ 'seqd'
+        FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = %s""", highest, key)
+    if not ok and is_seqd:
+        (ok,) = seqd.query("SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')")
     if not ok:
         raise psycopg.DataError(f"key {key} has numbers that were not imported. After a restore, run seqd advance "
                                 "(docs/advance.md). Otherwise, in seqd, as the sequence's owner, "
@@ -102,8 +103,11 @@ def check_imported(shop: Connection, key: str) -> None:
 
 
 def check_retain() -> None:
-    """Fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without an error."""
-    (forever,) = seqd.query("""SELECT EXISTS (
+    """Fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without an error.
+
+    They never expire in the extension for PostgreSQL.
+    """
+    (forever,) = seqd.query("""SELECT version() !~ 'seqd' OR EXISTS (
         SELECT FROM pg_seclabel WHERE objoid = 'invoices'::regclass AND label ~ 'retain=forever')""")
     if not forever:
         raise RuntimeError("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (keys = gapless)")

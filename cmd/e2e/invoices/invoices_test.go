@@ -1,8 +1,10 @@
 package invoices
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -51,6 +53,7 @@ func TestInvoices(t *testing.T) {
 		t.Run("guards of "+p.name, func(t *testing.T) { s.checkGuards(t, p) })
 	}
 
+	t.Run("the extension for PostgreSQL", func(t *testing.T) { checkExtension(t, programs) })
 	t.Run("transactions of Python", func(t *testing.T) { s.runPython(t, "transactions.py") })
 	t.Run("preloading of Python", func(t *testing.T) { s.runPython(t, "preload.py") })
 
@@ -79,9 +82,28 @@ func TestInvoices(t *testing.T) {
 	})
 }
 
-// setUp runs examples/sql/invoices.sql.
-func setUp(t *testing.T, postgres *pgserver.Server, seqdDSN string) {
+// checkExtension runs the programs without seqd. It changes the setup script as the extension's README says.
+func checkExtension(t *testing.T, programs []program) {
+	ids, shop := pgserver.ForTest(t, pgserver.Options{}), pgserver.ForTest(t, pgserver.Options{})
+	err := ids.InstallKeysExtension()
+	if errors.Is(err, pgserver.ErrNoExtensionDir) {
+		testskip.Missing(t, testskip.Postgres, err)
+	}
+	must.OK(t, err)
+
+	setUp(t, shop, ids.DSN("postgres"), " WITH (keys = gapless)", "")
+	sockets := listen(t, shop.Addr(), slices.Repeat([]string{ids.Addr()}, nodes), func(point) bool { return true })
+	sqltest.Connect(t, shop.DSN("shop")).Exec("INSERT INTO documents VALUES ('a', 'old/1998', 7), ('b', 'old/1998', NULL)")
+	for i, p := range programs {
+		p.expect(t, sockets, fmt.Sprint("add acme doc-", i), 0, fmt.Sprintf("-%06d\n", i+1))
+		p.expect(t, sockets, "add old b", 1, "were not imported")
+	}
+}
+
+// setUp runs examples/sql/invoices.sql, after replacing pairs of old and new text in it.
+func setUp(t *testing.T, postgres *pgserver.Server, seqdDSN string, replace ...string) {
 	script := seqdserver.Sources(t, manual.Path(t, "examples/sql/invoices.sql"))
+	script = strings.NewReplacer(replace...).Replace(script)
 	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+postgres.DSN("postgres"), "-f", "-", seqdDSN)
 	must.OK(t, err)
 }
