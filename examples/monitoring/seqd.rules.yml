@@ -39,7 +39,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }}{{ range printf `seqd_follower_info{instance=%q,node=%q,exported_node=''} or seqd_follower_info{instance=%[1]q,exported_node=%[2]q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
+          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }}{{ range printf `seqd_follower_info{job=%q,instance=%q,node=%q,exported_node=''} or seqd_follower_info{job=%[1]q,instance=%[2]q,exported_node=%[3]q}` $labels.job $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
           description: The cluster stays available as long as a majority of its voters is up.
           runbook: docs/runbook.md#node-down
 
@@ -51,7 +51,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{instance=%q,node=%q,exported_node=''} or seqd_follower_info{instance=%[1]q,exported_node=%[2]q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
+          summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{job=%q,instance=%q,node=%q,exported_node=''} or seqd_follower_info{job=%[1]q,instance=%[2]q,exported_node=%[3]q}` $labels.job $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
           description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
           runbook: docs/runbook.md#replication-lag
 
