@@ -21,6 +21,8 @@ type SequenceUse struct {
 	// it names. Day is used to predict exhaustion. It stays 0 until the statistics cover an hour, because a
 	// prediction from less data would be unreliable.
 	Minute, Hour, Day float64
+	// Current is the rate over the last few seconds, and 0 once the sequence is idle. Each node computes its own.
+	Current float64 `json:"-"`
 	// By describes the session that allocated the last value, if known.
 	By          Holder
 	Since, Last int64 // times at which the first and the last value were counted, in Unix microseconds
@@ -106,7 +108,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		r.Limit = p.Min
 	}
 
-	d.fedBy(s, func(t *Table, number int) {
+	d.FedBy(s, func(t *Table, number int) {
 		least, most, narrow := t.Columns[number-1].IntegerRange()
 		if !narrow {
 			return
@@ -180,8 +182,8 @@ func totalValues(p sequence.Params) float64 {
 	return float64(p.StepsLeft(from)) + 1
 }
 
-// fedBy calls the given function for every column that owns the sequence or uses it in its default.
-func (d *Database) fedBy(s *Sequence, each func(t *Table, number int)) {
+// FedBy calls the given function for every column that owns the sequence or uses it in its default.
+func (d *Database) FedBy(s *Sequence, each func(t *Table, number int)) {
 	if t, ok := d.TableByOID(s.OwnedBy.Table); ok && int(s.OwnedBy.Column) <= len(t.Columns) && s.OwnedBy.Column > 0 {
 		each(t, int(s.OwnedBy.Column))
 	}

@@ -199,6 +199,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	s.AwaitsSpace = n.stall.isFull()
 	s.DataAtRisk = n.DataAtRisk()
 	s.Hold = n.OnHold()
+	s.LastBackup = new(n.LastBackup())
 	s.Unused = n.startup.neverServed.Load() || (n.life.reached(stageReady) && n.Unused())
 
 	if warnings := n.warnings.Load(); warnings != nil {

@@ -29,6 +29,7 @@
 //
 //	leadershipLoop      starts and stops serving, until stageLeaving     the role; afterward, Close owns it
 //	catchUpAtStart      follows the leader until the node has caught up  startup.target
+//	logEndOfHold        waits for the end of a hold, if there is one
 //	monitorHealth       samples the health, and acts on it               health.latest, stall.hung, the disks' delay
 //	probe               probes the leader, and replaces an unfit one     the result in health.probes
 //	handleObservations  reports changes of the leader

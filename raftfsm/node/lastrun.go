@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"seqd/raftfsm/hold"
@@ -49,11 +50,21 @@ func (n *Node) warnIfUnrecorded(err error) {
 	}
 }
 
-// warnOfHold logs a hold. The node must have caught up, because its snapshot can contain a hold that has ended.
-func (n *Node) warnOfHold() {
-	if n.Catalog().OnHold() {
+// warnOfHold logs a hold, and reports whether there is one. The node must have caught up, because its snapshot can
+// contain a hold that has ended.
+func (n *Node) warnOfHold() bool {
+	held := n.Catalog().OnHold()
+	if held {
 		n.config.Logger.Warn("the cluster is on hold after a restore or a recovery",
 			"effect", hold.Effect, "remedy", hold.Remedy)
+	}
+	return held
+}
+
+// logEndOfHold waits until the hold has ended, and logs that. It returns early if the node shuts down.
+func (n *Node) logEndOfHold() {
+	if n.poll(context.Background(), func() bool { return !n.Catalog().OnHold() }) {
+		n.config.Logger.Info("the hold has ended")
 	}
 }
 

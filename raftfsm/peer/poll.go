@@ -104,6 +104,7 @@ func (n *NodeStatus) Update(cluster string, own *Status) bool {
 	n.Archive = own.Archive
 	n.DataAtRisk = own.DataAtRisk
 	n.Warnings = own.Warnings
+	n.LastBackup = own.LastBackup
 	return true
 }
 

@@ -78,10 +78,28 @@ func (t *Table) Merge(c Copy) {
 
 	t.cluster = c.Cluster
 	t.handedOver = c.Queued
+
+	now := t.date().UnixMicro()
 	for _, r := range c.Rows {
+		old := &row{}
+		if e := t.rows[r.ID]; e != nil {
+			old = e.Value.(*row)
+		}
+
+		// After a time without contact, it is unknown when the new values were allocated.
+		switch r.window = old.window; {
+		case now-t.synced > silentAfter.Microseconds():
+			r.window = window{}
+		case r.Last != old.Last:
+			r.window.advance(old.reading(), r.reading(), now)
+		}
+
 		t.put(r)
 	}
 
+	if !c.More {
+		t.synced = now
+	}
 	if len(c.Rows) > 0 {
 		t.merged = c.Reports
 	}

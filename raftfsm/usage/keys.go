@@ -65,12 +65,14 @@ func (t *Table) countKeys(now int64) {
 		t.changed(e)
 		r := e.Value.(*row)
 		r.decay(now)
+		before := r.reading()
 		r.Keyed.Values = engine.AddCounts(r.Keyed.Values, n)
 
 		for i := range r.Keyed.Sums {
 			r.Keyed.Sums[i] += float64(n)
 		}
 
+		r.window.advance(before, r.reading(), now)
 		if r.Last != now {
 			r.Last, r.owner, r.By = now, 0, engine.Holder{} // The command does not identify the sessions.
 		}

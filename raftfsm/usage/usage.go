@@ -50,6 +50,7 @@ type Table struct {
 	// Report.Number of the last report from each node, keyed by the ID of the node's process
 	reports map[uint64]uint64
 	merged  map[uint64]uint64 // Copy.Reports of the last rows that came from another leader
+	synced  int64             // time at which this node last had all changes of another leader, in Unix microseconds
 	file    file
 	outbox  outbox
 	// allocation records that the previous leader could not commit and passed on in its final Copy
@@ -78,7 +79,8 @@ type row struct {
 	NodeCaches []nodeCache         `json:"Stocks,omitempty"` // most recently changed first
 	Keyed      keyUse              `json:",omitzero"`
 	owner      uint64              // ID of the session that allocated the last value
-	stored     bool                // the row was loaded from the file and has not been updated since
+	window     window
+	stored     bool // the row was loaded from the file and has not been updated since
 }
 
 // spans are the periods over which rates are averaged, in seconds: a minute, an hour and a day.
@@ -282,6 +284,7 @@ func (t *Table) count(uses []allocator.Use) {
 
 		r.Values = engine.AddCounts(r.Values, u.Allocated)
 		r.decay(now)
+		before := r.reading()
 		for i := range r.Sums {
 			r.Sums[i] = max(0, r.Sums[i]+float64(u.Allocated))
 			r.Cached[i] += float64(u.Cached)
@@ -292,6 +295,7 @@ func (t *Table) count(uses []allocator.Use) {
 		}
 
 		r.Last = now
+		r.window.advance(before, r.reading(), now)
 		if u.LastOwner != r.owner || u.LastOwner == 0 {
 			r.owner = u.LastOwner
 			r.By = engine.Holder{}
@@ -484,14 +488,33 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 	uses := make([]engine.SequenceUse, 0, len(t.rows))
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		if r := e.Value.(*row); database == 0 || r.ID.Database == database {
-			shown := *r
-			shown.Values = max(0, r.Values-r.unused())
-			shown.Estimated = r.Estimated || slices.ContainsFunc(r.NodeCaches, func(s nodeCache) bool { return s.Lost })
-			shown.rates(now)
-			shown.includeKeys(now)
-			uses = append(uses, shown.SequenceUse)
+			uses = append(uses, r.use(now))
 		}
 	}
 
 	return uses
+}
+
+// Get returns the statistics of a sequence. The second result is false if it has none.
+func (t *Table) Get(id engine.SequenceID) (engine.SequenceUse, bool) {
+	now := t.date().UnixMicro()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	e := t.rows[id]
+	if e == nil {
+		return engine.SequenceUse{}, false
+	}
+	return e.Value.(*row).use(now), true
+}
+
+// use returns the row's statistics at the given time, in Unix microseconds.
+func (r *row) use(now int64) engine.SequenceUse {
+	shown := *r
+	shown.Values = max(0, r.Values-r.unused())
+	shown.Estimated = r.Estimated || slices.ContainsFunc(r.NodeCaches, func(s nodeCache) bool { return s.Lost })
+	shown.Current = r.window.rate(r.reading(), now)
+	shown.rates(now)
+	shown.includeKeys(now)
+	return shown.SequenceUse
 }

@@ -45,9 +45,6 @@ type runningServer struct {
 	exhaustion *exhaustionMonitor
 	storage    storageReader
 	psql       string // A psql command that connects to this server.
-	// Number of statements that the web console itself has run. They are subtracted from the statement count on the
-	// console's page.
-	ownStatements atomic.Uint64
 }
 
 func openAdmin(cfg *config.Serve, gate *access, refused *refusalAuditor, claim *node.Claim, ring *console.Ring,

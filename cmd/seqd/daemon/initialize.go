@@ -88,7 +88,7 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 		newCapacity(&scratch, logger), logger)
 	err = initdb.Run(ctx, &cfg.InitFlags, func() net.Conn {
 		client, server := net.Pipe()
-		go srv.ServeConn(&inProcessConn{Conn: server, from: &net.UnixAddr{Net: "unix"}})
+		go srv.ServeConn(&inProcessConn{server})
 		return client
 	}, logger)
 
@@ -183,3 +183,12 @@ func checkSessionDefaults(cfg *config.Serve) error {
 
 	return nil
 }
+
+// inProcessConn is the server's end of the connection that runs the scripts. It needs no authentication.
+type inProcessConn struct{ net.Conn }
+
+// RemoteAddr implements net.Conn.
+func (*inProcessConn) RemoteAddr() net.Addr { return &net.UnixAddr{Net: "unix"} }
+
+// LocalAddr implements net.Conn.
+func (c *inProcessConn) LocalAddr() net.Addr { return c.RemoteAddr() }

@@ -44,7 +44,8 @@ type keyMonitor struct {
 // keyLevel describes the key of a sequence that is closest to exhaustion.
 type keyLevel struct {
 	admin.Sequence
-	id engine.SequenceID
+	id    engine.SequenceID
+	state sequence.State
 }
 
 // run scans the keys periodically. It returns when done is closed.
@@ -72,10 +73,12 @@ func (k *keyMonitor) scan(work *oneproc.Background) {
 
 		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 		last, found := k.furthestKey(id, seq.Params.Increment > 0, work)
-		if room := db.RoomOf(seq, sequence.State{LastValue: last, IsCalled: true}); found && room.Ends {
+		at := sequence.State{LastValue: last, IsCalled: true}
+		if room := db.RoomOf(seq, at); found && room.Ends {
 			schema, _ := db.SchemaByOID(seq.Schema)
 			levels = append(levels, keyLevel{
-				id: id,
+				id:    id,
+				state: at,
 				Sequence: admin.Sequence{
 					Database: db.Name,
 					Schema:   schema.Name,

@@ -29,6 +29,11 @@ func (r *Registry) localLocks() []query.Lock {
 	return r.locksWith(backend.Locks(), backend.Leads())
 }
 
+// DescribeLocks returns the rows of pg_locks for all nodes, given the leader's lock table.
+func (r *Registry) DescribeLocks(table []engine.LockState) []query.Lock {
+	return r.locksWith(table, true)
+}
+
 // locksWith returns the locks of this node's sessions together with those of a lock table, which is complete if it is
 // the leader's.
 func (r *Registry) locksWith(known []engine.LockState, complete bool) []query.Lock {

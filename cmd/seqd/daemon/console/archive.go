@@ -45,25 +45,25 @@ func (a *Archive) problems() (all []problem) {
 	for _, p := range a.Problems {
 		more := strings.TrimSpace(sentence(p.Text) + " " + p.Remedy)
 		if !p.Outage {
-			all = append(all, problem{warn, "The archive needs attention", more})
+			all = append(all, newProblem(warn, "The archive needs attention", more))
 			continue
 		}
 
-		all = append(all, problem{bad, "The archive is unavailable", more})
+		all = append(all, newProblem(bad, "The archive is unavailable", more))
 		switch name := "Sequence " + visible(a.Sequence) + " in database " + visible(a.Database); {
 		case a.Sequence == "":
 		case a.Lasts == 0:
-			all = append(all, problem{
+			all = append(all, newProblem(
 				bad,
-				name + " has no margin left",
+				name+" has no margin left",
 				"It cannot reserve more values until the archive is available.",
-			})
+			))
 		default:
-			all = append(all, problem{
+			all = append(all, newProblem(
 				warn,
-				name + " will use up its margin first, in " + long(a.Lasts) + " at the current rate",
+				name+" will use up its margin first, in "+long(a.Lasts)+" at the current rate",
 				"",
-			})
+			))
 		}
 	}
 

@@ -38,7 +38,7 @@ func (d *Denied) Error() string { return d.Text }
 type Console struct {
 	// Fetch returns the page's data for a request from the given address. The login is nil if the request comes
 	// from the OS user who runs the server. If the login is not allowed to see the page, the error is a *Denied.
-	Fetch func(ctx context.Context, from net.Addr, login *Login) (*Data, error)
+	Fetch func(ctx context.Context, from net.Addr, login *Login, q Query) (*Data, error)
 	// TLS reports whether the port supports TLS, which password logins require.
 	TLS bool
 
@@ -82,7 +82,7 @@ func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, en
 func protect(w http.ResponseWriter) {
 	for name, value := range map[string]string{
 		"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
-			"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+			"connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",
 		"Cross-Origin-Resource-Policy": "same-origin",
 		"Cross-Origin-Opener-Policy":   "same-origin",
 		"Referrer-Policy":              "no-referrer",
@@ -102,13 +102,14 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 		from = net.TCPAddrFromAddrPort(at)
 	}
 
-	data, err := c.Fetch(ctx, from, login)
+	q := parseQuery(r.URL.Query())
+	data, err := c.Fetch(ctx, from, login, q)
 	if err == nil && c.counted.none(data.Now) {
 		// A rate is computed from two readings of the counters, but there is no recent earlier reading. Record this
 		// one, pause briefly, and fetch the data again.
 		c.counted.add(data)
 		time.Sleep(firstPause)
-		data, err = c.Fetch(ctx, from, login)
+		data, err = c.Fetch(ctx, from, login, q)
 	}
 
 	var denied *Denied
@@ -118,7 +119,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
-		render(w, http.StatusOK, "page.html", newPage(data, c.counted.add(data)))
+		render(w, http.StatusOK, "page.html", newPage(data, q, c.counted.add(data)))
 	}
 }
 

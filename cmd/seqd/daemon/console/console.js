@@ -1,6 +1,6 @@
 "use strict";
-// Polls the server and patches the page in place, which avoids flicker and preserves the text selection
-// and the scroll position.
+// Polls the server and patches the page in place, which avoids flicker and preserves the text selection,
+// the scroll position, the focus and a filter that is being typed.
 const every = 2000, timeout = 8000;
 const main = document.querySelector("main"), gone = document.getElementById("gone");
 let answered = new Date();
@@ -32,7 +32,7 @@ function lost(why) {
 
 async function refresh() {
   try {
-    const answer = await fetch("/console", {cache: "no-store", signal: AbortSignal.timeout(timeout)});
+    const answer = await fetch("/console" + location.search, {cache: "no-store", signal: AbortSignal.timeout(timeout)});
     if (!answer.ok) {
       lost(answer.status < 500 ? "Access denied" : "The server returned an error");
       return;

@@ -25,9 +25,12 @@ type Data struct {
 	Archive                    Archive
 	Hold                       bool // The operator has not ended the hold of a restore or a recovery.
 
-	Sequences []Sequence // The sequences that have been used, have keys or the option offline, or are suspended.
-	Defined   int        // Total number of sequences.
-	Waits     []Wait
+	// Sequences has the notable sequences, in any order: all that have a warning, keys or the option offline, and the
+	// most used and the busiest ones.
+	Sequences []*Sequence
+	Defined   int     // Total number of sequences.
+	Listing   Listing // The result of the Query. For the overview, it is set only if all sequences fit on one page.
+	Blocks    []Block // The largest comes first.
 	// The field Unanswered holds the message to show if the query for lock waits failed. It is "" if the query
 	// succeeded.
 	Unanswered string
@@ -66,6 +69,10 @@ type Node struct {
 	Heard   time.Time
 	Release string
 	Started time.Time
+	Differs bool // The node has found that its data differs from another node's.
+	// Backup is the time of the node's last backup, or zero. It is valid only if BackupKnown is true.
+	Backup      time.Time
+	BackupKnown bool
 }
 
 // Sequence describes a sequence. It must never hold the label, which can contain a secret.
@@ -73,10 +80,12 @@ type Sequence struct {
 	Database, Name string
 	Kind           Kind
 	Last           string  // The sequence's own position; "" if it is unused.
+	Reserved       bool    // Last comes from the Raft log, so it can include values that no client has received.
 	Left           float64 // Number of values left.
 	Used           float64 // Fraction of the values that is used, from 0 to 1.
-	PerSecond      float64
-	LimitedBy      string // MAXVALUE, MINVALUE or a column.
+	PerSecond      float64 // The rate of the last few seconds.
+	LastMinute     float64 // The rate of about the last minute.
+	LimitedBy      string  // MAXVALUE, MINVALUE or a column.
 	// Predicted time of exhaustion, using the average rate of the last day; zero if there is no prediction.
 	Ends    time.Time
 	Ending  bool // The sequence has passed a warning threshold.
@@ -84,6 +93,8 @@ type Sequence struct {
 	ByClock bool // The clock exhausts the sequence at the time Ends, regardless of the rate.
 	// Seconds by which the sequence is ahead of this node's clock; 0 if that is too little for a warning.
 	Ahead float64
+	// Remedy says how to give the sequence more values, and returns the statements for that, if any. It may be nil.
+	Remedy func() (advice, sql string)
 
 	Keys, Requests, KeyBytes int64
 	KeyLow                   bool   // A key is exhausted or has passed the warning threshold.
@@ -94,21 +105,4 @@ type Sequence struct {
 	KeysInUse     bool   // The sequence is known to have had keys, even if it has none now.
 
 	Offline Offline
-}
-
-// Wait describes a session that is waiting for a lock, and the session that blocks it.
-type Wait struct {
-	PID         int32
-	Application string // The session's application_name; may be empty.
-	Elsewhere   bool   // The session is on another node, so only its PID is known.
-	Query       string
-	For         string // Name of the locked relation or, for a lock on something else, the lock type.
-	Since       time.Duration
-
-	HolderPID         int32 // 0 if unknown.
-	HolderElsewhere   bool
-	HolderApplication string
-	HolderState       string
-	HolderQuery       string
-	HolderSince       time.Duration // Age of the blocking transaction.
 }

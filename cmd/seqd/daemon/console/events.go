@@ -22,6 +22,7 @@ var headlines = map[string]string{
 	"serving as leader":       "this node is serving as the leader of term {term}",
 	"stepping down as leader": "this node is stepping down as the leader of term {term}",
 	"failover completed":      "this node has taken over from the leader {previous_leader} at {address}",
+	onHold:                    "the cluster was put on hold after a restore or a recovery",
 	"cluster unavailable":     "this node cannot serve clients",
 	"cluster available again": "this node can serve clients again after {after}",
 	"replicas match":          "this node has the same data as node {node}, as of Raft log entry {index}",
@@ -37,7 +38,7 @@ var headlines = map[string]string{
 // an empty phrase is omitted, because only the server log needs it.
 var phrases = map[string]string{
 	"reason": "{}", "effect": "{}", "hint": "{}", "remedy": "{}",
-	"code": "", "apply_wait": "", "previous_lease_wait": "", "own_lease_wait": "",
+	"code": "", "remedy_sql": "", "apply_wait": "", "previous_lease_wait": "", "own_lease_wait": "",
 
 	"last_contact":      "it last responded {} earlier",
 	"error":             "the error was: {}",

@@ -62,6 +62,8 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 		v.Last = "position " + grouped(s.Last) // No client has received this number.
 	case s.Keys > 0:
 		v.Last = "counter without a key at " + grouped(s.Last) // A restore advances it even if it was never used.
+	case s.Reserved:
+		v.Last = "reserved up to " + grouped(s.Last)
 	default:
 		v.Last = "last value " + grouped(s.Last)
 	}
@@ -115,9 +117,9 @@ func (g *group) add(s *Sequence) {
 // says returns the subject of a sentence about the group, followed by the singular or the plural form of a verb.
 func (g *group) says(singular, plural string) string {
 	if g.size == 1 {
-		return "Sequence " + visible(g.first.Name) + " " + singular
+		return g.first.title() + " " + singular
 	}
-	return "Sequence " + visible(g.first.Name) + " and " + counted(g.size-1, "other") + " " + plural
+	return g.first.title() + " and " + counted(g.size-1, "other") + " " + plural
 }
 
 func (g *group) are() string { return g.says("is", "are") }
@@ -125,28 +127,28 @@ func (g *group) are() string { return g.says("is", "are") }
 // keyProblems returns the summary's entries for sequences with a key that is exhausted or running low.
 func keyProblems(d *Data) (all []problem) {
 	var exhausted, low group
-	for i := range d.Sequences {
-		if s := &d.Sequences[i]; s.keyExhausted() {
+	for _, s := range d.Sequences {
+		if s.keyExhausted() {
 			exhausted.add(s)
 		} else if s.KeyLow {
 			low.add(s)
 		}
 	}
 
-	find := func(g group) string {
-		return "To find the key, query sequence_keys in database " + visible(g.first.Database) + "."
-	}
-	if exhausted.size > 0 {
-		all = append(all, problem{
-			bad,
-			exhausted.says("has", "have") + " an exhausted key",
-			"Calls of nextval with that key fail. " + find(exhausted),
-		})
-	}
-	if low.size > 0 {
-		all = append(all, problem{warn, low.says("has", "have") + " a key that is running low", find(low)})
+	add := func(g group, state, says, effect string) {
+		if g.size > 0 {
+			advice, sql := g.first.remedy()
+			all = append(all, problem{
+				state: state,
+				says:  g.says("has", "have") + says,
+				more:  effect + "To find the key, query sequence_keys. " + advice,
+				sql:   sql,
+			})
+		}
 	}
 
+	add(exhausted, bad, " an exhausted key", "Calls of nextval with that key fail. ")
+	add(low, warn, " a key that is running low", "")
 	return all
 }
 
@@ -158,14 +160,14 @@ func kindProblems(d *Data) (all []problem) {
 	}
 
 	if d.Hold {
-		all = append(all, problem{warn, "The cluster is on hold after a restore or a recovery",
-			"New sequences are held too. To serve again, " + hold.Remedy + "."})
+		all = append(all, newProblem(warn, "The cluster is on hold after a restore or a recovery",
+			"New sequences are held too. To serve again, "+hold.Remedy+"."))
 	}
 
 	var ahead group
 	suspended := map[suspension]*group{}
-	for i := range d.Sequences {
-		switch s := &d.Sequences[i]; {
+	for _, s := range d.Sequences {
+		switch {
 		case s.Suspended != "":
 			k := suspension{s.stopsClients(), s.Suspended}
 			if suspended[k] == nil {
@@ -184,24 +186,24 @@ func kindProblems(d *Data) (all []problem) {
 		why := g.first.Suspended + " Query seqd.suspended_sequences in database " + visible(g.first.Database) +
 			" for what to do."
 		if g.first.stopsClients() {
-			all = append(all, problem{
+			all = append(all, newProblem(
 				bad,
-				g.are() + " suspended",
-				"Calls of nextval " + g.first.failingCalls() + "fail. " + why,
-			})
+				g.are()+" suspended",
+				"Calls of nextval "+g.first.failingCalls()+"fail. "+why,
+			))
 		} else {
-			all = append(all, problem{
+			all = append(all, newProblem(
 				warn,
-				g.are() + " suspended without keys",
-				"Calls of nextval without a key work. " + why,
-			})
+				g.are()+" suspended without keys",
+				"Calls of nextval without a key work. "+why,
+			))
 		}
 	}
 
 	if ahead.size > 0 {
-		all = append(all, problem{warn, ahead.are() + " ahead of the clock",
-			"Values are still unique, but encode a time up to " + long(ahead.first.Ahead) +
-				" in the future. Check the clocks and recent setval calls."})
+		all = append(all, newProblem(warn, ahead.are()+" ahead of the clock",
+			"Values are still unique, but encode a time up to "+long(ahead.first.Ahead)+
+				" in the future. Check the clocks and recent setval calls."))
 	}
 
 	return all

@@ -49,8 +49,7 @@ type offlineSummary struct {
 }
 
 func summarizeOffline(d *Data) (o offlineSummary) {
-	for i := range d.Sequences {
-		s := &d.Sequences[i]
+	for _, s := range d.Sequences {
 		if s.Offline.Period == 0 {
 			continue
 		}
@@ -77,17 +76,17 @@ func (o *offlineSummary) duringOutage() []problem {
 	case o.total == 0:
 		return nil
 	case o.served == o.total:
-		return []problem{{
+		return []problem{newProblem(
 			warn,
-			"This node can serve its offline sequences for another " + timeLeft(o.least.Offline.Remaining),
+			"This node can serve its offline sequences for another "+timeLeft(o.least.Offline.Remaining),
 			"",
-		}}
+		)}
 	}
 
-	return []problem{{warn, "This node can no longer serve " + count(float64(o.total-o.served)) +
-		" of " + counted(o.total, "offline sequence"),
-		"For sequence " + visible(o.least.Name) +
-			", this node has no cached values, or its permission to use them without a leader (the offline lease) has expired."}}
+	return []problem{newProblem(warn, "This node can no longer serve "+count(float64(o.total-o.served))+
+		" of "+counted(o.total, "offline sequence"),
+		"For sequence "+visible(o.least.Name)+
+			", this node has no cached values, or its permission to use them without a leader (the offline lease) has expired.")}
 }
 
 // problems returns the summary's entry for node caches that are too small.
@@ -97,8 +96,8 @@ func (o *offlineSummary) problems() []problem {
 	}
 
 	s := o.tooSmall.first
-	return []problem{{warn, o.tooSmall.are() + " short of values for the offline period",
-		"Without a leader, this node's cached values of " + visible(s.Name) +
-			" would last " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +
-			". Raise --prelog-max, extend the sequence's range, or shorten its option offline."}}
+	return []problem{newProblem(warn, o.tooSmall.are()+" short of values for the offline period",
+		"Without a leader, this node's cached values of "+visible(s.Name)+
+			" would last "+timeLeft(s.Offline.Lasts)+" instead of "+span(s.Offline.Period)+
+			". Raise --prelog-max, extend the sequence's range, or shorten its option offline.")}
 }

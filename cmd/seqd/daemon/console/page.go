@@ -15,24 +15,29 @@ import (
 type page struct {
 	Node, Version, Now string
 	State, Headline    string
-	Details            []string
+	Details            []detail
 	Figures            []figure
 	Nodes              []nodeRow
 	Unanswered         string
 	Sequences          []sequenceRow
-	Waits              []waitRow
+	List               listView
+	Blocks             []blockRow
+	MoreBlocked        string // Counts the sessions that Blocks omits; "" if there are none.
+	Backup             string
 	Events             []eventRow
 	Psql               string
-	Defined            string // Total number of sequences; "" if there are none.
-	Starting           bool   // The node has no data to show yet.
-	Cluster            bool   // There are other nodes, so the page must say which figures include them.
-	Partial            bool   // The page lists only some of the sequences.
+	Empty              bool // There are no sequences.
+	Starting           bool // The node has no data to show yet.
+	Cluster            bool // There are other nodes, so the page must say which figures include them.
+	Outdated           bool // The figures of the sequences lack what other nodes may have done.
+	blocked            int  // Number of blocked sessions.
 	offline            offlineSummary
 }
 
 type figure struct{ Name, Value, Unit string }
 
-type nodeRow struct{ ID, Address, Role, State, Says, About string }
+// detail is a paragraph of the summary, with the statements or the link that follow it, if any.
+type detail struct{ Text, SQL, Link string }
 
 type sequenceRow struct {
 	Name, Database, Last, Left, End, Rate, State string
@@ -48,14 +53,7 @@ type sequenceRow struct {
 	// How long the node can serve the sequence without a leader; "" without the option offline.
 	Offline             string
 	Notice, NoticeState string // A problem other than exhaustion; "" if there is none.
-}
-
-type waitRow struct {
-	PID                              int32
-	Application, Query, For, Since   string
-	HolderPID                        int32
-	Holder, HolderQuery, HolderState string
-	HolderElsewhere                  bool
+	Advice, SQL         string // The remedy for exhaustion; "" if there is no warning.
 }
 
 type eventRow struct{ Time, Stamp, State, Text, Details, Times string }
@@ -66,29 +64,11 @@ const (
 	bad  = "bad"
 )
 
-// SequencesMax limits the number of sequences on the page. The limit applies separately to three groups: the
+// SequencesMax limits the number of sequences in the overview. The limit applies separately to three groups: the
 // most urgent sequences, those with the highest rate, and those with the most key memory.
 const SequencesMax = 8
 
-// queryMax is the maximum length of a query on the page, in bytes.
-const queryMax = 200
-
-// valuesFigure returns the rate of values. This node's reading covers only a moment, in which a sequence that is in use
-// may return nothing. The figure then is the sum of the sequences' rates, so that it agrees with their table.
-func valuesFigure(d *Data, r rates) figure {
-	var lastMinute float64
-	for _, s := range d.Sequences {
-		lastMinute += s.PerSecond
-	}
-
-	if r.values == 0 && lastMinute > 0 {
-		return figure{"Values", rate(lastMinute), "per second, last minute"}
-	}
-
-	return figure{"Values", rate(r.values), "per second"}
-}
-
-func newPage(d *Data, r rates) *page {
+func newPage(d *Data, q Query, r rates) *page {
 	v := &page{
 		Node:       d.Node,
 		Version:    d.Version,
@@ -97,6 +77,9 @@ func newPage(d *Data, r rates) *page {
 		Psql:       d.Psql,
 		Starting:   d.Starting,
 		Cluster:    len(d.Nodes) > 1,
+		Empty:      d.Defined == 0,
+		Outdated:   !d.hasLeader() || d.UnavailableReason != "",
+		Backup:     d.lastBackup(),
 	}
 	for _, n := range d.Nodes {
 		v.Nodes = append(v.Nodes, newNodeRow(d, n))
@@ -106,20 +89,15 @@ func newPage(d *Data, r rates) *page {
 		return cmp.Or(severity(b.State)-severity(a.State), cmp.Compare(a.ID, b.ID))
 	})
 
-	for _, s := range selectSequences(d.Sequences, d.Now) {
-		v.Sequences = append(v.Sequences, newSequenceRow(s, d.Now))
-	}
-
-	for _, w := range d.Waits {
-		v.Waits = append(v.Waits, newWaitRow(w))
-	}
+	v.addSequences(d, q)
+	v.addBlocks(d.Blocks)
 
 	for _, e := range d.Events {
 		v.Events = append(v.Events, newEventRow(e, d.Now))
 	}
 
 	v.Figures = []figure{
-		valuesFigure(d, r),
+		{"Values", rate(r.values), "per second"},
 		{"Statements", rate(r.statements), "per second"},
 		{"Errors", rate(r.errors * 60), "per minute"},
 		{"Sessions", count(float64(d.Sessions)), "connected"},
@@ -147,90 +125,8 @@ func newPage(d *Data, r rates) *page {
 	}
 
 	v.Figures = append(v.Figures, d.Archive.figures()...)
-	if d.Defined > 0 {
-		v.Defined = count(float64(d.Defined))
-		v.Partial = len(v.Sequences) < d.Defined
-	}
-
 	v.summarize(d)
 	return v
-}
-
-func newNodeRow(d *Data, n Node) nodeRow {
-	v := nodeRow{ID: n.ID, Address: n.Address, Role: "follower", State: good, Says: "up to date"}
-	switch {
-	case n.ID == d.Leader:
-		v.Role = "leader"
-		v.Says = ""
-	case !n.Voter:
-		v.Role = "non-voter"
-	case d.Leader == "":
-		v.Role = ""
-	}
-
-	switch {
-	case n.Away:
-		v.State = bad
-		v.Says = "is unreachable"
-		if !n.Heard.IsZero() {
-			v.Says = "has been unreachable for " + span(d.Now.Sub(n.Heard))
-		}
-	case n.Problem != "" && n.Serves:
-		v.State = warn
-		v.Says = n.Problem
-	case n.Problem != "":
-		v.State = bad
-		v.Says = n.Problem
-	case d.Leader == "":
-		v.State = warn
-		v.Says = "is waiting for a leader"
-	}
-
-	var about []string
-	if n.Release != "" {
-		about = append(about, n.Release)
-	}
-	if !n.Started.IsZero() {
-		about = append(about, "up "+span(d.Now.Sub(n.Started)))
-	}
-
-	v.About = strings.Join(about, ", ")
-	return v
-}
-
-// selectSequences returns the most urgent, the busiest and the largest sequences, most urgent first.
-func selectSequences(all []Sequence, now time.Time) []Sequence {
-	order := make([]*Sequence, len(all))
-	for i := range all {
-		order[i] = &all[i]
-	}
-
-	urgent := func(a, b *Sequence) int {
-		return cmp.Or(b.concern()-a.concern(), cmp.Compare(a.horizon(now), b.horizon(now)), cmp.Compare(b.Used, a.Used),
-			byName(a, b))
-	}
-
-	slices.SortFunc(order, func(a, b *Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
-	busy := slices.Clone(order[:min(len(order), SequencesMax)])
-	large := slices.DeleteFunc(slices.Clone(order), func(s *Sequence) bool { return s.Keys == 0 })
-	slices.SortFunc(large, func(a, b *Sequence) int {
-		return cmp.Or(cmp.Compare(b.KeyBytes, a.KeyBytes), byName(a, b))
-	})
-	large = large[:min(len(large), SequencesMax)]
-	slices.SortFunc(order, urgent)
-
-	var list []Sequence
-	for i, s := range order {
-		if i < SequencesMax || (s.PerSecond > 0 && slices.Contains(busy, s)) || slices.Contains(large, s) {
-			list = append(list, *s)
-		}
-	}
-
-	return list
-}
-
-func byName(a, b *Sequence) int {
-	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
 }
 
 // exhaustionState classifies the sequence as "good", "warn" or "bad", depending on how close it is to exhaustion.
@@ -243,6 +139,27 @@ func (s *Sequence) exhaustionState(now time.Time) string {
 	}
 
 	return good
+}
+
+// HasWarning reports whether the sequence's row has a warning of any kind.
+func (s *Sequence) HasWarning() bool { return s.concern() > 0 || s.Suspended != "" }
+
+// remedy returns the advice for a sequence that is running low, as a sentence, and its statements.
+func (s *Sequence) remedy() (advice, sql string) {
+	if s.Remedy == nil {
+		return "", ""
+	}
+
+	advice, sql = s.Remedy()
+	if sql == "" {
+		return sentence(advice), ""
+	}
+	return sentence(advice + " in database " + visible(s.Database)), sql
+}
+
+// title returns the subject of a sentence about the sequence.
+func (s *Sequence) title() string {
+	return "Sequence " + visible(s.Name) + " in database " + visible(s.Database)
 }
 
 // concern returns the sequence's group for sorting. Nearly exhausted sequences get the highest number, because the
@@ -268,16 +185,16 @@ func (s *Sequence) horizon(now time.Time) float64 {
 	if seconds, _ := s.secondsToExhaustion(now); s.Cycle || !math.IsInf(seconds, 1) {
 		return seconds
 	}
-	return s.Left / max(s.PerSecond, 1/time.Hour.Seconds())
+	return s.Left / max(s.LastMinute, 1/time.Hour.Seconds())
 }
 
 // exhausted reports whether the sequence has no values left and does not cycle.
 func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
 // secondsToExhaustion predicts the number of seconds until the sequence is exhausted, or returns +Inf if it cannot. It
-// uses the current allocation rate or, for an idle sequence, the average rate of the last day. The second result is a
-// phrase that tells the user which rate was used. The current rate includes values from keys, so it cannot be used for
-// a sequence that has keys.
+// uses the rate of the last minute or, for an idle sequence, the average rate of the last day. The second result is a
+// phrase that tells the user which rate was used. The former includes values from keys, so it cannot be used for a
+// sequence that has keys.
 func (s *Sequence) secondsToExhaustion(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.exhausted():
@@ -286,14 +203,14 @@ func (s *Sequence) secondsToExhaustion(now time.Time) (seconds float64, at strin
 		return math.Inf(1), ""
 	case s.ByClock:
 		return s.Ends.Sub(now).Seconds(), " by the clock"
-	case s.PerSecond > 0 && s.Keys == 0:
-		return s.Left / s.PerSecond, " at this rate"
+	case s.PerSecond > 0 && s.LastMinute > 0 && s.Keys == 0:
+		return s.Left / s.LastMinute, " at the rate of the last minute"
 	}
 
 	return s.Ends.Sub(now).Seconds(), " at the average rate of the last day"
 }
 
-func newSequenceRow(s Sequence, now time.Time) sequenceRow {
+func newSequenceRow(s *Sequence, now time.Time) sequenceRow {
 	v := sequenceRow{
 		Name:        visible(s.Name),
 		Database:    visible(s.Database),
@@ -302,7 +219,7 @@ func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 		Rate:        rate(s.PerSecond),
 		PercentLeft: fmt.Sprintf("%.1f", 100*(1-s.Used)),
 	}
-	v.describeKind(&s)
+	v.describeKind(s)
 	v.describeOffline(s.Offline)
 
 	seconds, at := s.secondsToExhaustion(now)
@@ -322,33 +239,8 @@ func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 	if v.State != good && strings.Contains(s.LimitedBy, ".") {
 		v.Column = visible(s.LimitedBy)
 	}
-
-	return v
-}
-
-// who returns the display name of a session.
-func who(application string, elsewhere bool) string {
-	if elsewhere {
-		return "A session on another node"
-	}
-	return cmp.Or(visible(application), "A session")
-}
-
-func newWaitRow(w Wait) waitRow {
-	v := waitRow{
-		PID:             w.PID,
-		Application:     who(w.Application, w.Elsewhere),
-		Query:           shorten(w.Query, queryMax),
-		For:             visible(w.For),
-		Since:           span(w.Since),
-		HolderPID:       w.HolderPID,
-		Holder:          who(w.HolderApplication, w.HolderElsewhere),
-		HolderElsewhere: w.HolderElsewhere,
-		HolderQuery:     shorten(w.HolderQuery, queryMax),
-	}
-
-	if w.HolderState != "" {
-		v.HolderState = w.HolderState + ", transaction open for " + span(w.HolderSince)
+	if v.State != good || s.KeyLow {
+		v.Advice, v.SQL = s.remedy()
 	}
 
 	return v

@@ -46,7 +46,10 @@ var resolves = map[string]string{
 	"node is reachable again": "node is unreachable",
 }
 
-const notReady = "not ready yet"
+const (
+	notReady = "not ready yet"
+	onHold   = "the cluster is on hold after a restore or a recovery"
+)
 
 // Ready records that the server has begun to accept clients.
 func (r *Ring) Ready(now time.Time) {
@@ -98,6 +101,12 @@ func (r *Ring) add(e Event) {
 
 	if r.forgetStartProblem(e) {
 		return
+	}
+
+	for i := range r.events {
+		if e.message == "the hold has ended" && r.events[i].message == onHold {
+			r.events[i].Details = "" // The effect and the remedy no longer apply.
+		}
 	}
 
 	if n := len(r.events); n > 0 {

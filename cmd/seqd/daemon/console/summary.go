@@ -1,12 +1,13 @@
 package console
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
 	"seqd/engine/fairshare"
+	"seqd/raftfsm/peer"
 )
 
 // A sequence with a warning is shown as critical if it reaches either of these thresholds. One is the fraction of
@@ -29,8 +30,15 @@ const namedMax = 3
 // certificateLeft is how long before its expiry a certificate causes a warning.
 const certificateLeft = 14 * day
 
-// problem is an entry of the summary, with a state, a headline and an optional detail.
-type problem struct{ state, says, more string }
+// problem is an entry of the summary, with a state and a headline. The details, statements and link are optional.
+type problem struct{ state, says, more, sql, link string }
+
+func newProblem(state, says, more string) problem {
+	return problem{state: state, says: says, more: more}
+}
+
+// warningsLink is the URL of the list of all sequences that have a warning.
+const warningsLink = "/console?q=&warnings=on#sequences"
 
 func severity(state string) int { return slices.Index([]string{good, warn, bad}, state) }
 
@@ -40,32 +48,26 @@ func (v *page) summarize(d *Data) {
 	slices.SortStableFunc(all, func(a, b problem) int { return severity(b.state) - severity(a.state) })
 	v.State = good
 	v.Headline = "Healthy"
-	if len(all) > 0 {
-		v.State = all[0].state
-		v.Headline = all[0].says
-		if all[0].more != "" {
-			v.Details = append(v.Details, all[0].more)
+	for i, p := range all {
+		text := strings.TrimSpace(p.says + ". " + p.more)
+		if i == 0 {
+			v.State = p.state
+			v.Headline = p.says
+			text = strings.TrimSpace(p.more)
 		}
-		for _, p := range all[1:] {
-			v.Details = append(v.Details, strings.TrimSpace(p.says+". "+p.more))
+
+		if text != "" || p.link != "" {
+			v.Details = append(v.Details, detail{text, p.sql, p.link})
 		}
 	}
 
-	switch {
-	case d.Leader == "":
-	case len(d.Nodes) > 1:
-		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.",
-			d.name(d.Leader), len(d.Nodes)))
-		if d.UnavailableReason == "" && slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Away }) {
-			v.Details = append(v.Details, "The cluster still has a quorum.")
-		}
-	default:
-		v.Details = append(v.Details, "This server is running as a single node.")
+	for _, text := range d.describeCluster() {
+		v.Details = append(v.Details, detail{Text: text})
 	}
 }
 
 func problems(d *Data, v *page) (all []problem) {
-	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
+	add := func(state, says, more string) { all = append(all, newProblem(state, says, more)) }
 	if d.Starting {
 		if d.UnavailableReason == "" {
 			add(warn, "The server is starting", "The server is loading its data or waiting for other nodes.")
@@ -78,6 +80,13 @@ func problems(d *Data, v *page) (all []problem) {
 	switch {
 	case d.UnavailableReason != "":
 		add(bad, "This node cannot serve clients", sentence(d.UnavailableReason))
+		if more := d.noQuorum(); more != "" && !strings.Contains(d.UnavailableReason, "no quorum") {
+			add(bad, "There is no quorum", more)
+		}
+		return append(all, v.offline.duringOutage()...)
+
+	case d.noQuorum() != "":
+		add(bad, "There is no quorum", d.noQuorum())
 		return append(all, v.offline.duringOutage()...)
 
 	case d.Leader == "": // The node still expects an election to succeed.
@@ -99,31 +108,50 @@ func problems(d *Data, v *page) (all []problem) {
 		}
 	}
 
-	for _, s := range v.Sequences[:min(len(v.Sequences), namedMax)] {
-		if s.Ended {
-			add(bad, "Sequence "+s.Name+" is exhausted",
-				strings.TrimSuffix("No values are left for "+s.Column, " for ")+".")
-			continue
-		}
-		says := map[string]string{bad: " is nearly exhausted", warn: " is running low"}[s.State]
-		if says != "" {
-			add(s.State, "Sequence "+s.Name+says, strings.TrimSuffix("Values left: "+s.Left+", "+s.End, ", ")+".")
+	if slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Differs }) {
+		add(warn, "The nodes have found a difference between their data", sentence(peer.DifferenceRemedy))
+	}
+
+	return slices.Concat(all, v.blockProblems(), exhaustionProblems(d), d.Archive.problems(), keyProblems(d),
+		kindProblems(d), v.offline.problems(), shortages(d))
+}
+
+// exhaustionProblems returns the summary's entries for sequences that are exhausted or running low.
+func exhaustionProblems(d *Data) (all []problem) {
+	urgency := byUrgency(d.Now)
+	named := Top[*Sequence]{Max: namedMax, Compare: func(a, b *Sequence) int {
+		return cmp.Or(severity(b.exhaustionState(d.Now))-severity(a.exhaustionState(d.Now)), urgency(a, b))
+	}}
+
+	low := 0
+	for _, s := range d.Sequences {
+		if s.exhaustionState(d.Now) != good {
+			low++
+			named.Add(s)
 		}
 	}
 
-	low := 0
-	for i := range d.Sequences {
-		if d.Sequences[i].exhaustionState(d.Now) != good {
-			low++
+	for _, s := range named.List {
+		row := newSequenceRow(s, d.Now)
+		says := map[string]string{bad: " is nearly exhausted", warn: " is running low"}[row.State]
+		more := strings.TrimSuffix("Values left: "+row.Left+", "+row.End, ", ")
+		if row.Ended {
+			says = " is exhausted"
+			more = strings.TrimSuffix("No values are left for "+row.Column, " for ")
 		}
+
+		all = append(all, problem{state: row.State, says: s.title() + says, more: more + ". " + row.Advice, sql: row.SQL})
 	}
 
 	if low > namedMax {
-		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted",
-			"Query seqd.stat_sequences() for the full list.")
+		all = append(all, problem{
+			state: warn,
+			says:  "In total, " + count(float64(low)) + " sequences are running low or exhausted",
+			link:  warningsLink,
+		})
 	}
 
-	return slices.Concat(all, d.Archive.problems(), keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
+	return all
 }
 
 func nearlyFull(used, limit int64) bool {
@@ -133,37 +161,37 @@ func nearlyFull(used, limit int64) bool {
 // shortages returns warnings about this node's disk space, stored data and certificates.
 func shortages(d *Data) (all []problem) {
 	if d.DiskSize > 0 && float64(d.DiskFree) < min(diskLeft*float64(d.DiskSize), diskMost) {
-		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
+		all = append(all, newProblem(warn, "The disk is nearly full", "Free space: "+size(float64(d.DiskFree))+"."))
 	}
 	if nearlyFull(d.TableBytes, d.TableLimit) {
-		all = append(all, problem{
+		all = append(all, newProblem(
 			warn,
 			"Table memory is nearly full",
 			"When table memory is full, INSERT fails. Sequences are not affected.",
-		})
+		))
 	}
 	if nearlyFull(d.KeyBytes, d.KeyLimit) {
-		all = append(all, problem{
+		all = append(all, newProblem(
 			warn,
 			"Key memory is nearly full",
 			"Key memory (--key-memory) holds the per-key counters of sequences. When it is full, nextval calls with a new key or a new request ID fail.",
-		})
+		))
 	}
 	if nearlyFull(d.CatalogBytes, d.CatalogLimit) {
-		all = append(all, problem{
+		all = append(all, newProblem(
 			warn,
 			"Catalog memory is nearly full",
 			"Catalog memory (--catalog-memory) limits object definitions, and the number of sequences in all databases. When it is full, CREATE fails.",
-		})
+		))
 	}
 
 	for _, c := range d.Certificates {
 		left := c.Ends.Sub(d.Now)
 		switch {
 		case left <= 0:
-			all = append(all, problem{bad, "The certificate for " + c.For + " or its CA has expired", ""})
+			all = append(all, newProblem(bad, "The certificate for "+c.For+" or its CA has expired", ""))
 		case left < certificateLeft:
-			all = append(all, problem{warn, "The certificate for " + c.For + " or its CA expires in " + span(left), ""})
+			all = append(all, newProblem(warn, "The certificate for "+c.For+" or its CA expires in "+span(left), ""))
 		}
 	}
 
