@@ -38,8 +38,10 @@ func (w *window) advance(before, after reading, now int64) {
 	switch {
 	case now-w.changed > idleAfter: // The sequence was idle until the previous count.
 		at := after.at - countedEvery
-		w.from = reading{at, before.sum * remains(max(0, at-before.at))}
+		w.from = reading{at, before.sum * remains(max(-countedEvery, at-before.at))}
 		w.next = w.from
+	case after.at == w.next.at: // The values from keys are added in a second step.
+		w.next = after
 	case after.at-w.next.at >= idleAfter/2:
 		w.from = w.next
 		w.next = after

@@ -90,7 +90,8 @@ func TestConsoleShowsKinds(t *testing.T) {
 	// A sequence can be exhausted without any call of nextval.
 	sqltest.Run(t, s.DSN(), `CREATE SEQUENCE idle MAXVALUE 3; CREATE SEQUENCE seats MAXVALUE 2; CREATE SEQUENCE unused`)
 	sqltest.Run(t, s.DSN(), `SELECT setval('idle', 3), nextvals('seats', '{a,a}')`)
-	s.await("Sequence idle is exhausted", "Sequence seats has an exhausted key", "Showing 6 of 7 sequences")
+	s.await("Sequence idle in database postgres is exhausted", "seats in database postgres has an exhausted key",
+		"unused plain postgres 0 ")
 	sqltest.Run(t, s.DSN(), "DROP SEQUENCE idle, seats, unused")
 
 	// The console shows the statements of a blocked session and of the session that blocks it.
@@ -99,7 +100,7 @@ func TestConsoleShowsKinds(t *testing.T) {
 
 	holder.Exec("BEGIN; ALTER SEQUENCE orders CACHE 2;" + label)
 	blocked := waiter.PgConn().Exec(t.Context(), label)
-	s.await("has waited .* SECURITY LABEL .* is blocking it.*SECURITY LABEL")
+	s.await("Its latest statement: .*SECURITY LABEL .* has waited .* SECURITY LABEL")
 	holder.Close()
 	must.OK(t, blocked.Close())
 
@@ -110,5 +111,6 @@ func TestConsoleShowsKinds(t *testing.T) {
 	s = startConsole(t, restored)
 	s.await("The cluster is on hold", keyed+"Suspended")
 	sqltest.EndHold(t, s.DSN())
-	s.await(keyed+"0 ", "UTC (Healthy|Sequence events is ahead)")
+	s.await(keyed+"0 ", "UTC (Healthy|Sequence events in database postgres is ahead)",
+		`The hold has ended\..* The cluster was put on hold after a restore or a recovery\. (\d|$)`)
 }

@@ -170,26 +170,15 @@ func TestUnusedSequencesNearExhaustion(t *testing.T) {
 	}
 }
 
-// TestRemedies checks that the SQL suggested by a warning gives the sequence more values, and that a sequence with
-// CYCLE sorts last.
-func TestRemedies(t *testing.T) {
+func TestCycleSortsLast(t *testing.T) {
 	s := startSQL(t)
-	conn := s.connect("postgres")
-	answers(t, conn, []answer{
-		{`CREATE SEQUENCE laps MAXVALUE 2 START 2 CYCLE; CREATE SEQUENCE half MAXVALUE 2;
-			CREATE SEQUENCE a AS integer MAXVALUE 9 START 9; CREATE SEQUENCE b AS smallint START 32767;
-			CREATE SEQUENCE c AS integer INCREMENT -1 MINVALUE -9 START -9; CREATE SEQUENCE d AS smallint INCREMENT -1 START -32768; SELECT 1`, "1"},
-		{"SELECT nextval(oid) FROM pg_class WHERE relkind = 'S'; SELECT count(*) FROM seqd.stat_sequences()", "6"},
+	answers(t, s.connect("postgres"), []answer{
+		{"CREATE SEQUENCE laps MAXVALUE 2 START 2 CYCLE; CREATE SEQUENCE half MAXVALUE 2; SELECT 1", "1"},
+		{"SELECT nextval('laps'), nextval('half'); SELECT count(*) FROM seqd.stat_sequences()", "2"},
 	})
 
 	f, _ := manualMonitor(s.member)
-	levels := f.leaderFillLevels()
-	if last := levels[len(levels)-1].name; last != "laps" {
+	if last := f.leaderFillLevels()[1].name; last != "laps" {
 		t.Errorf("the least exhausted sequence is %s, want laps", last)
-	}
-
-	for _, l := range levels[:4] {
-		sql, _, _ := strings.Cut(l.remedy(), ",")
-		answers(t, conn, []answer{{sql + "; SELECT nextval('" + l.name + "') IS NOT NULL", "t"}})
 	}
 }

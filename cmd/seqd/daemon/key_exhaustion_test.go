@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/seqd/daemon/console"
 	"seqd/engine"
 )
 
@@ -80,7 +81,9 @@ func TestConsoleOfFollowerShowsExhaustedKey(t *testing.T) {
 	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.reachedUsedThreshold}
 	f.keys.scan(nil)
 
-	list := (&runningServer{node: m.node, access: &access{member: m}, exhaustion: f}).sequences()
+	var d console.Data
+	(&runningServer{node: m.node, access: &access{member: m}, exhaustion: f}).addSequences(&d, console.Query{})
+	list := d.Sequences
 	for _, s := range list {
 		if exhausted := s.KeyLow && s.KeyLeft == 0; exhausted != (s.Name == "seats") {
 			t.Errorf("%+v", s)

@@ -35,8 +35,8 @@ func TestArchiveSummary(t *testing.T) {
 			"10 min of an outage for s"},
 		{attached("s\u202e", 0, outage), `Sequence s\u202E in database d has no margin left`, `for s\u202E`},
 	} {
-		v := newPage(&Data{Now: now, Node: "a", Leader: "a", Archive: c.archive}, rates{})
-		summary, figures := v.Headline+" "+strings.Join(v.Details, " "), fmt.Sprint(v.Figures[4:])
+		v := newPage(&Data{Now: now, Node: "a", Leader: "a", Archive: c.archive}, Query{}, rates{})
+		summary, figures := v.Headline+" "+detailsOf(v), fmt.Sprint(v.Figures[4:])
 		if !strings.Contains(summary, c.summary) || !strings.Contains(figures, c.figures) {
 			t.Errorf("got %q and %s, want %q and %s", summary, figures, c.summary, c.figures)
 		}

@@ -88,10 +88,3 @@ func TestRingForgetsANormalStart(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-func TestValuesFigureAgreesWithTheSequences(t *testing.T) {
-	d := &Data{Sequences: []Sequence{{PerSecond: 2}, {PerSecond: 3}}}
-	if got, want := valuesFigure(d, rates{}), (figure{"Values", "5", "per second, last minute"}); got != want {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}

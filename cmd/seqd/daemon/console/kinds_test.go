@@ -14,12 +14,12 @@ import (
 func kinds() *Data {
 	d := busy()
 	d.Nodes = d.Nodes[:2]
-	d.Waits = nil
+	d.Blocks = nil
 	d.Events = nil
 	d.KeyBytes = 310 << 20
 	d.KeyLimit = 1 << 30
 
-	d.Sequences = []Sequence{
+	d.Sequences = []*Sequence{
 		{Database: "shop", Name: "users", Last: "1234", Left: 9e18, PerSecond: 3},
 		{Database: "shop", Name: "events", Kind: TimeOrdered, Last: "262283421412098049",
 			Left: 9e18, Used: 0.03, PerSecond: 950,
@@ -47,7 +47,7 @@ func TestRowsOfEachKind(t *testing.T) {
 		"mixed per key shop · counter without a key at 7 1 key · 200 B 500 per second 1,000 left 400 days",
 		evil + " per key " + evil +
 			" 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail. Why.",
-		"Sequence " + evil + " is suspended",
+		"Sequence " + evil + " in database " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",
 		"Offline time 9 min on this node",
 	} {
@@ -69,23 +69,24 @@ func TestKindsAmongManySequences(t *testing.T) {
 	}{
 		{Sequence{}, Sequence{Keys: 1}, good, "Healthy"},
 		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: "Why.", Cycle: true},
-			bad, "Sequence z is suspended"},
+			bad, "Sequence z in database d is suspended"},
 		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Keys: 2, KeyBytes: 1, Suspended: "Why."},
-			bad, "Sequence z and 99 others are suspended"},
-		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Last: "9", Ending: true}, bad, "Sequence z is exhausted"},
-		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", StopsAllCalls: true}, bad, "Sequence z is suspended"},
-		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", KeysInUse: true}, bad, "Sequence z is suspended"},
-		{Sequence{}, Sequence{Suspended: "Why.", PerSecond: 9}, warn, "Sequence z is suspended without keys"},
+			bad, "Sequence z in database d and 99 others are suspended"},
+		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Last: "9", Ending: true}, bad, "Sequence z in database d is exhausted"},
+		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", StopsAllCalls: true}, bad, "Sequence z in database d is suspended"},
+		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", KeysInUse: true}, bad, "Sequence z in database d is suspended"},
+		{Sequence{}, Sequence{Suspended: "Why.", PerSecond: 9}, warn, "Sequence z in database d is suspended without keys"},
 		{Sequence{Keys: 9, KeyBytes: 900, KeyLow: true, KeyLeft: 5}, Sequence{Keys: 1, KeyLow: true},
-			bad, "Sequence z has an exhausted key"},
+			bad, "Sequence z in database d has an exhausted key"},
 		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, KeyLow: true, KeyLeft: 5},
-			warn, "Sequence z has a key that is running low"},
-		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z is ahead of the clock"},
+			warn, "Sequence z in database d has a key that is running low"},
+		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z in database d is ahead of the clock"},
 	} {
 		c.other.Name = "a"
 		c.other.Left = 1e9
 		c.other.PerSecond = 1
 		c.s.Name = "z"
+		c.s.Database = "d"
 		if !c.s.Ending {
 			c.s.Left = 1e18
 		}
@@ -94,8 +95,8 @@ func TestKindsAmongManySequences(t *testing.T) {
 			Now:       now,
 			Leader:    "a",
 			Node:      "a",
-			Sequences: append(slices.Repeat([]Sequence{c.other}, 99), c.s),
-		}, rates{})
+			Sequences: append(slices.Repeat([]*Sequence{&c.other}, 99), &c.s),
+		}, Query{}, rates{})
 		listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" })
 		if v.State != c.state || v.Headline != c.headline || !listed ||
 			len(v.Sequences) > 3*SequencesMax || len(v.Details) > 3 {
@@ -107,7 +108,7 @@ func TestKindsAmongManySequences(t *testing.T) {
 
 func TestKeyMemoryWarning(t *testing.T) {
 	for used, want := range map[int64]string{80: "Healthy", 81: "Key memory is nearly full"} {
-		v := newPage(&Data{Now: now, Leader: "a", Node: "a", KeyBytes: used, KeyLimit: 100}, rates{})
+		v := newPage(&Data{Now: now, Leader: "a", Node: "a", KeyBytes: used, KeyLimit: 100}, Query{}, rates{})
 		if v.Headline != want {
 			t.Errorf("%d%%: %q, want %q", used, v.Headline, want)
 		}
@@ -117,7 +118,7 @@ func TestKeyMemoryWarning(t *testing.T) {
 func TestCatalogMemoryWarning(t *testing.T) {
 	for used, want := range map[int64]string{80: "Healthy", 81: "Catalog memory is nearly full"} {
 		d := &Data{Now: now, Leader: "a", Node: "a", CatalogBytes: used, CatalogLimit: 100}
-		if v := newPage(d, rates{}); v.Headline != want {
+		if v := newPage(d, Query{}, rates{}); v.Headline != want {
 			t.Errorf("%d%%: %q, want %q", used, v.Headline, want)
 		}
 	}
@@ -131,9 +132,6 @@ func checkKindsFit(t *testing.T, b *browser.Browser) {
 	for theme, width := range map[string]int64{"light": 1280, "dark": 360} {
 		b.Open(s.URL, theme, width)
 		b.Picture(fmt.Sprint("console-kinds-", width))
-		if n := browser.Evaluate[float64](b, `[...document.querySelectorAll("html, section, td, .figures div")].
-			filter(e => e.scrollWidth > e.clientWidth).length`); n > 0 {
-			t.Errorf("at %d pixels, the content of %v elements overflows", width, n)
-		}
+		checkFits(t, b)
 	}
 }

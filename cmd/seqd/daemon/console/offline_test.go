@@ -20,7 +20,7 @@ func TestOfflineSummary(t *testing.T) {
 		{"awaiting a refill", "a", "", Offline{Period: period}, "Healthy", "", "0 s"},
 		{"too small", "a", "",
 			Offline{Period: period, Remaining: 4 * time.Second, Lasts: 4 * time.Second, TooSmall: true},
-			"Sequence z is short of values for the offline period", "would last 4 s instead of 30 s", "4 s"},
+			"Sequence z in database d is short of values for the offline period", "would last 4 s instead of 30 s", "4 s"},
 		{"election", "", "", Offline{Period: period, Remaining: 28 * time.Second}, "There is no leader",
 			"only offline sequences return values", "28 s"},
 		{"no quorum", "", "no quorum", Offline{Period: period, Remaining: 12 * time.Second},
@@ -28,15 +28,15 @@ func TestOfflineSummary(t *testing.T) {
 		{"expired", "", "no quorum", Offline{Period: period}, "This node cannot serve clients",
 			"can no longer serve 1 of 100 offline sequences", "0 s"},
 	} {
-		others := slices.Repeat([]Sequence{{Name: "a", Left: 1e9, PerSecond: 1, Offline: healthy}}, 99)
+		others := slices.Repeat([]*Sequence{{Name: "a", Left: 1e9, PerSecond: 1, Offline: healthy}}, 99)
 		v := newPage(&Data{
 			Now:               now,
 			Node:              "a",
 			Leader:            c.leader,
 			UnavailableReason: c.reason,
-			Sequences:         append(others, Sequence{Name: "z", Left: 1e18, Offline: c.offline}),
-		}, rates{})
-		if v.Headline != c.headline || !strings.Contains(strings.Join(v.Details, " "), c.detail) ||
+			Sequences:         append(others, &Sequence{Database: "d", Name: "z", Left: 1e18, Offline: c.offline}),
+		}, Query{}, rates{})
+		if v.Headline != c.headline || !strings.Contains(detailsOf(v), c.detail) ||
 			!slices.Contains(v.Figures, figure{"Offline time", c.figure, "on this node"}) {
 			t.Errorf("%s: %q, %q, %v", c.name, v.Headline, v.Details, v.Figures)
 		}
@@ -62,7 +62,7 @@ func TestOfflineNamesAreEscaped(t *testing.T) {
 			Now:    now,
 			Node:   "a",
 			Leader: leader,
-			Sequences: []Sequence{{
+			Sequences: []*Sequence{{
 				Name:    evil + "\u202e",
 				Left:    1e9,
 				Offline: Offline{Period: time.Minute, TooSmall: true},
