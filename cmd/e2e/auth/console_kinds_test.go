@@ -104,12 +104,13 @@ func TestConsoleShowsKinds(t *testing.T) {
 	holder.Close()
 	must.OK(t, blocked.Close())
 
+	sqltest.Run(t, s.DSN(), "DO $$ BEGIN FOR i IN 1..20 LOOP EXECUTE 'CREATE SEQUENCE s' || i; END LOOP; END $$")
 	backup := filepath.Join(t.TempDir(), "backup")
 	restored := filepath.Join(t.TempDir(), "data")
 	seqdserver.RunForTest(t, "backup", "--node", s.peer, backup)
 	seqdserver.RunForTest(t, "restore", "--data-dir", restored, backup)
 	s = startConsole(t, restored)
-	s.await("The cluster is on hold", keyed+"Suspended")
+	s.await("The cluster is on hold", keyed+"Suspended", " and 23 others are suspended", " s9 plain [^.]* Suspended")
 	sqltest.EndHold(t, s.DSN())
 	s.await(keyed+"0 ", "UTC (Healthy|Sequence events in database postgres is ahead)",
 		`The hold has ended\..* The cluster was put on hold after a restore or a recovery\. (\d|$)`)

@@ -8,6 +8,7 @@ import (
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/daemon/console"
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/protocol/oneproc"
 )
 
@@ -21,10 +22,26 @@ var consoleKinds = map[engine.ValueKind]console.Kind{
 // and the statistics, so it needs no leader.
 type sequenceFinder struct {
 	*runningServer
-	catalog *engine.Catalog
-	now     time.Time
-	work    oneproc.Background
-	notable map[engine.SequenceID]*console.Sequence
+	catalog  *engine.Catalog
+	now      time.Time
+	work     oneproc.Background
+	notable  map[engine.SequenceID]*console.Sequence
+	keys     map[engine.SequenceID]engine.KeyState // The sequences that have keys or are suspended.
+	furthest map[engine.SequenceID]sequence.State  // The key of each sequence that is closest to exhaustion.
+}
+
+// located is a sequence with its database.
+type located struct {
+	db  *engine.Database
+	seq *engine.Sequence
+}
+
+func (l located) id() engine.SequenceID {
+	return engine.SequenceID{Database: l.db.OID, Sequence: l.seq.OID}
+}
+
+func (l located) compare(o located) int {
+	return cmp.Or(cmp.Compare(l.seq.Name, o.seq.Name), cmp.Compare(l.db.Name, o.db.Name))
 }
 
 // addSequences stores the notable sequences in d, and the page of the list that q asks for.
@@ -34,13 +51,16 @@ func (x *runningServer) addSequences(d *console.Data, q console.Query) {
 		catalog:       x.node.Catalog(),
 		now:           time.Now(),
 		notable:       map[engine.SequenceID]*console.Sequence{},
+		keys:          map[engine.SequenceID]engine.KeyState{},
+		furthest:      map[engine.SequenceID]sequence.State{},
 	}
 
+	suspended := f.addKeys()
 	f.addLevels()
-	f.addKeys()
 	x.eachOffline(func(db *engine.Database, seq *engine.Sequence, s admin.OfflineSequence) {
-		f.note(db, seq).Offline = consoleOffline(s)
+		f.note(located{db, seq}).Offline = consoleOffline(s)
 	})
+	f.addSuspended(suspended)
 
 	for _, s := range f.notable {
 		d.Sequences = append(d.Sequences, s)
@@ -57,14 +77,6 @@ func (x *runningServer) addSequences(d *console.Data, q console.Query) {
 
 // addLevels notes the sequences that have a warning, and the most used and the busiest of the others.
 func (f *sequenceFinder) addLevels() {
-	noteID := func(id engine.SequenceID) {
-		if db, ok := f.catalog.DatabaseByOID(id.Database); ok {
-			if seq, ok := db.SequenceByOID(id.Sequence); ok {
-				f.note(db, seq)
-			}
-		}
-	}
-
 	busiest := console.Top[*fillLevel]{Max: console.SequencesMax, Compare: func(a, b *fillLevel) int {
 		return cmp.Or(cmp.Compare(b.current, a.current), cmp.Compare(b.perSecond, a.perSecond))
 	}}
@@ -73,52 +85,107 @@ func (f *sequenceFinder) addLevels() {
 	for i := range levels {
 		l := &levels[i]
 		if i < console.SequencesMax || l.nearlyExhausted || l.exhausted || l.Ahead > maxAhead {
-			noteID(l.id)
+			f.noteID(l.id)
 		}
 		busiest.Add(l)
 	}
 
 	for _, l := range busiest.List {
-		noteID(l.id)
+		f.noteID(l.id)
 	}
 }
 
-// addKeys notes the sequences that have keys or are suspended.
-func (f *sequenceFinder) addKeys() {
-	furthest := map[engine.SequenceID]keyLevel{}
-	for _, l := range f.exhaustion.keys.scannedLevels() {
-		furthest[l.id] = l
-	}
+// addKeys reads the state of all keys. It notes the sequences with the most key memory, and those with a key that is
+// running low. It returns the suspended sequences.
+func (f *sequenceFinder) addKeys() (suspended []located) {
+	largest := console.Top[located]{Max: console.SequencesMax, Compare: func(a, b located) int {
+		return cmp.Or(cmp.Compare(f.keys[b.id()].Bytes, f.keys[a.id()].Bytes), a.compare(b))
+	}}
 
-	caughtUp := f.node.CaughtUp() // Until then, a suspension may come from an old snapshot.
+	caughtUp := f.node.CaughtUp()
 	f.node.KeyOverview().Each(func(db *engine.Database, seq *engine.Sequence, keys engine.KeyState) {
-		s := f.note(db, seq)
-		s.Keys = keys.Keys
-		s.Requests = keys.Requests
-		s.KeyBytes = keys.Bytes
-		if l, ok := furthest[engine.SequenceID{Database: db.OID, Sequence: seq.OID}]; ok && keys.Keys > 0 {
-			// The range may have been extended since the scan.
-			room := db.RoomOf(seq, l.state)
-			s.KeyLow = room.Ends && (room.Left == 0 || f.exhaustion.reachedUsedThreshold(room))
-			s.KeyLeft = room.Left
+		f.work.Step()
+		if !caughtUp { // A suspension may come from an old snapshot.
+			keys.Missing = engine.Missing{}
 		}
-		if c := keys.Missing.Cause(); c != "" && caughtUp {
-			s.Suspended, s.StopsAllCalls = c.Reason(), c.StopsAllCalls()
-			s.KeysInUse = keys.Missing.Keys == engine.KeysNotLoaded
+
+		l := located{db, seq}
+		f.keys[l.id()] = keys
+		if keys.Keys > 0 {
+			largest.Add(l)
+		}
+		if keys.Missing.Cause() != "" {
+			suspended = append(suspended, l)
 		}
 	})
+
+	for _, l := range f.exhaustion.keys.scannedLevels() {
+		f.furthest[l.id] = l.state
+		if l.Ending || l.Left == 0 {
+			f.noteID(l.id)
+		}
+	}
+
+	for _, l := range largest.List {
+		f.note(l)
+	}
+
+	return suspended
+}
+
+// addSuspended notes a few examples of each kind of suspension, and counts the rest, because a hold suspends every
+// sequence. It must be called after all other sequences have been noted.
+func (f *sequenceFinder) addSuspended(suspended []located) {
+	type kind struct {
+		missing engine.Missing
+		hasKeys bool
+	}
+
+	examples := map[kind]*console.Top[located]{}
+	counts := map[kind]int{}
+	for _, l := range suspended {
+		f.work.Step()
+		if f.notable[l.id()] != nil {
+			continue
+		}
+
+		keys := f.keys[l.id()]
+		k := kind{keys.Missing, keys.Keys > 0}
+		if examples[k] == nil {
+			examples[k] = &console.Top[located]{Max: console.SequencesMax, Compare: located.compare}
+		}
+
+		examples[k].Add(l)
+		counts[k]++
+	}
+
+	for k, top := range examples {
+		for _, l := range top.List {
+			f.note(l)
+		}
+		f.note(top.List[0]).SuspendedAlike = int64(counts[k] - len(top.List))
+	}
 }
 
 // note adds a sequence to the notable ones, and returns its description.
-func (f *sequenceFinder) note(db *engine.Database, seq *engine.Sequence) *console.Sequence {
-	s := f.describe(db, seq)
-	f.notable[engine.SequenceID{Database: db.OID, Sequence: seq.OID}] = s
+func (f *sequenceFinder) note(l located) *console.Sequence {
+	s := f.describe(l)
+	f.notable[l.id()] = s
 	return s
 }
 
+// noteID is like note, but ignores a sequence that has been dropped.
+func (f *sequenceFinder) noteID(id engine.SequenceID) {
+	if db, ok := f.catalog.DatabaseByOID(id.Database); ok {
+		if seq, ok := db.SequenceByOID(id.Sequence); ok {
+			f.note(located{db, seq})
+		}
+	}
+}
+
 // describe returns the present state of a sequence.
-func (f *sequenceFinder) describe(db *engine.Database, seq *engine.Sequence) *console.Sequence {
-	id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+func (f *sequenceFinder) describe(found located) *console.Sequence {
+	db, seq, id := found.db, found.seq, found.id()
 	if s := f.notable[id]; s != nil {
 		return s
 	}
@@ -158,17 +225,38 @@ func (f *sequenceFinder) describe(db *engine.Database, seq *engine.Sequence) *co
 		s.Ahead = l.Ahead
 	}
 
+	f.describeKeys(found, s)
 	return s
+}
+
+// describeKeys adds a sequence's keys and its suspension to s.
+func (f *sequenceFinder) describeKeys(l located, s *console.Sequence) {
+	keys := f.keys[l.id()]
+	s.Keys = keys.Keys
+	s.Requests = keys.Requests
+	s.KeyBytes = keys.Bytes
+	if at, ok := f.furthest[l.id()]; ok && keys.Keys > 0 {
+		room := l.db.RoomOf(l.seq, at) // The range may have been extended since the keys were scanned.
+		s.KeyLow = room.Ends && (room.Left == 0 || f.exhaustion.reachedUsedThreshold(room))
+		s.KeyLeft = room.Left
+	}
+	if c := keys.Missing.Cause(); c != "" {
+		s.Suspended, s.StopsAllCalls = c.Reason(), c.StopsAllCalls()
+		s.KeysInUse = keys.Missing.Keys == engine.KeysNotLoaded
+	}
+}
+
+// hasWarning reports whether the row of a sequence has a warning.
+func (f *sequenceFinder) hasWarning(id engine.SequenceID) bool {
+	if s := f.notable[id]; s != nil {
+		return s.HasWarning()
+	}
+	return f.keys[id].Missing.Cause() != ""
 }
 
 // list reads the names of all sequences once, and describes only those on the page.
 func (f *sequenceFinder) list(q console.Query) console.Listing {
-	type match struct {
-		db  *engine.Database
-		seq *engine.Sequence
-	}
-
-	pager := console.NewPager[match](q)
+	pager := console.NewPager[located](q)
 	seen := 0
 	for db := range f.catalog.Databases {
 		for seq := range db.Sequences {
@@ -176,18 +264,14 @@ func (f *sequenceFinder) list(q console.Query) console.Listing {
 				f.work.Step()
 			}
 
-			if q.Warnings {
-				if s := f.notable[engine.SequenceID{Database: db.OID, Sequence: seq.OID}]; s == nil || !s.HasWarning() {
-					continue
-				}
+			if l := (located{db, seq}); !q.Warnings || f.hasWarning(l.id()) {
+				schema, _ := db.SchemaByOID(seq.Schema)
+				pager.Add(console.Place{Database: db.Name, Schema: schema.Name, Name: seq.Name}, l)
 			}
-
-			schema, _ := db.SchemaByOID(seq.Schema)
-			pager.Add(console.Place{Database: db.Name, Schema: schema.Name, Name: seq.Name}, match{db, seq})
 		}
 	}
 
-	return pager.Listing(func(m match) *console.Sequence { return f.describe(m.db, m.seq) })
+	return pager.Listing(f.describe)
 }
 
 // shownName returns the name of a sequence, qualified unless its schema is public.

@@ -94,22 +94,25 @@ func protect(w http.ResponseWriter) {
 }
 
 func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
-	ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
-	defer cancel()
-
 	var from net.Addr = &net.TCPAddr{}
 	if at, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		from = net.TCPAddrFromAddrPort(at)
 	}
 
 	q := parseQuery(r.URL.Query())
-	data, err := c.Fetch(ctx, from, login, q)
+	fetch := func() (*Data, error) { // With too little time left, all nodes would seem unreachable.
+		ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
+		defer cancel()
+		return c.Fetch(ctx, from, login, q)
+	}
+
+	data, err := fetch()
 	if err == nil && c.counted.none(data.Now) {
 		// A rate is computed from two readings of the counters, but there is no recent earlier reading. Record this
 		// one, pause briefly, and fetch the data again.
 		c.counted.add(data)
 		time.Sleep(firstPause)
-		data, err = c.Fetch(ctx, from, login, q)
+		data, err = fetch()
 	}
 
 	var denied *Denied

@@ -25,8 +25,8 @@ type Data struct {
 	Archive                    Archive
 	Hold                       bool // The operator has not ended the hold of a restore or a recovery.
 
-	// Sequences has the notable sequences, in any order: all that have a warning, keys or the option offline, and the
-	// most used and the busiest ones.
+	// Sequences has the notable sequences, in any order: all that have a warning or the option offline, and the most
+	// used, the busiest and the largest ones. It has only some of the suspended ones; see Sequence.SuspendedAlike.
 	Sequences []*Sequence
 	Defined   int     // Total number of sequences.
 	Listing   Listing // The result of the Query. For the overview, it is set only if all sequences fit on one page.
@@ -103,6 +103,8 @@ type Sequence struct {
 	Suspended     string // Why the sequence is suspended, as a sentence; "" if it is not.
 	StopsAllCalls bool   // All calls of nextval fail. Otherwise a suspension affects only calls with a key.
 	KeysInUse     bool   // The sequence is known to have had keys, even if it has none now.
+	// SuspendedAlike counts the sequences that are suspended in the same way, and that Data.Sequences omits.
+	SuspendedAlike int64
 
 	Offline Offline
 }

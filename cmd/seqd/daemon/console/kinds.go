@@ -174,6 +174,7 @@ func kindProblems(d *Data) (all []problem) {
 				suspended[k] = &group{}
 			}
 			suspended[k].add(s)
+			suspended[k].size += s.SuspendedAlike
 		case s.Ahead > 0:
 			ahead.add(s)
 		}

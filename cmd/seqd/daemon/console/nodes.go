@@ -73,7 +73,10 @@ func (d *Data) lastBackup() string {
 	if at := newest.Backup; !at.IsZero() {
 		text = "Last backup: " + span(d.Now.Sub(at)) + " ago, on " + newest.ID +
 			" (" + at.UTC().Format(time.DateTime) + " UTC)."
+	} else if len(unknown) > 0 {
+		text = "Last backup: none known."
 	}
+
 	if len(unknown) > 0 {
 		text += " The backups of " + strings.Join(unknown, " and ") + " are unknown."
 	}

@@ -43,7 +43,7 @@ func TestLastBackup(t *testing.T) {
 	for want, nodes := range map[string][]Node{
 		"Last backup: none.": {none},
 		"Last backup: 3 hours ago, on c (2026-12-01 11:03:12 UTC).": {none, newer, older},
-		"Last backup: none. The backups of d are unknown.":          {none, {ID: "d"}},
+		"Last backup: none known. The backups of d are unknown.":    {none, {ID: "d"}},
 	} {
 		if got := (&Data{Now: now, Nodes: nodes}).lastBackup(); got != want {
 			t.Errorf("%q, want %q", got, want)
