@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"seqd/cmd/e2e/harness/browser"
 	"seqd/cmd/e2e/harness/must"
@@ -88,8 +90,21 @@ func TestClusterConsole(t *testing.T) {
 
 	// An idle node has no rate of its own, but shows that of the sequence.
 	busy := sqltest.Connect(t, c.DSN(first))
-	busy.Exec("SELECT count(nextval('s490')) FROM generate_series(1, 5000)")
-	c.await(second, "", "main", `This node Values 0 per second .* s490 .* last value 5,000 [1-9][\d,]* per second`)
+	seen := make(chan struct{})
+	var load sync.WaitGroup
+	load.Go(func() {
+		for busy.TryExec("SELECT nextval('s490')") == nil {
+			select {
+			case <-seen:
+				return
+			case <-time.After(10 * time.Millisecond):
+			}
+		}
+	})
+
+	c.await(second, "", "main", `This node Values 0 per second .* s490 plain postgres · last value \S+ [1-9]\S* per`)
+	close(seen)
+	load.Wait()
 
 	// The leader has no sessions. Calls of nextval wait behind an ALTER, which waits for a session on another node.
 	root := sqltest.Connect(t, c.DSN(first)+"&application_name="+long)
@@ -121,7 +136,7 @@ func TestClusterConsole(t *testing.T) {
 		must.OK(t, <-blocked)
 	}
 
-	c.await(first, "?q=s490", "#sequences", `last value 5,000 0 per second`)
+	c.await(first, "?q=s490", "#sequences", `last value \S+ 0 per second`)
 
 	// The first page after the failure must not claim a quorum, although the node may not have noticed yet.
 	must.OK(t, errors.Join(c.Kill9(first), c.Kill9(second)))

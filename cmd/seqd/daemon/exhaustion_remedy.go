@@ -14,7 +14,7 @@ import (
 // remedy returns advice on how to give a sequence more values, and the statements that do so, if there are any. The
 // statements qualify each name with the database, so they fail in another database that has the same names.
 func remedy(db *engine.Database, seq *engine.Sequence, room engine.Room) (advice, sql string) {
-	const widen = "first widen any columns outside seqd that store these values, and then extend the range"
+	const widen = "first widen any other columns that store these values, inside and outside seqd, and then extend the range"
 
 	p := seq.Params
 	bound, widest, option := p.Max, p.Type.Max(), "MAXVALUE"
@@ -29,8 +29,6 @@ func remedy(db *engine.Database, seq *engine.Sequence, room engine.Room) (advice
 	}
 
 	switch {
-	case engine.IsTemporary(seq.OID):
-		return "only the session that created this temporary sequence can extend its range", ""
 	case bound != room.Limit || p.Cycle: // Only a column is too narrow.
 		advice = widen
 	case seq.Values() == engine.TimeValues && bound == math.MaxInt64:

@@ -47,15 +47,18 @@ func TestRemedies(t *testing.T) {
 			SELECT setval('s', 8999999999999999999)`, next, ""},
 		{"shuffled", `CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY (MINVALUE 100000000 MAXVALUE 999999999));
 			ALTER SEQUENCE t_id_seq SET (values = shuffled); ALTER SEQUENCE t_id_seq RESTART 999999999`, insert, ""},
-		{odd, "CREATE SCHEMA " + odd + "; SET search_path = " + odd + "; CREATE SEQUENCE " + odd + " MAXVALUE 1000000;" +
-			"ALTER SEQUENCE " + odd + " SET (values = shuffled); ALTER SEQUENCE " + odd + " RESTART 1000000", next, ""},
-		{"Odd column", "CREATE TABLE " + odd + "(" + odd + " smallserial); SELECT setval(seqrelid, 32766) FROM pg_sequence",
+		{odd, "CREATE SCHEMA " + odd + "; SET search_path = " + odd + ";" +
+			"CREATE SEQUENCE " + odd + " MAXVALUE 1000000; ALTER SEQUENCE " + odd + " SET (values = shuffled);" +
+			"ALTER SEQUENCE " + odd + " RESTART 1000000", next, ""},
+		{"Odd column", "CREATE TABLE " + odd + "(" + odd + " smallserial);" +
+			"SELECT setval(seqrelid, 32766) FROM pg_sequence",
 			"INSERT INTO " + odd + " DEFAULT VALUES RETURNING *", ""},
 
 		{"bigint", "CREATE SEQUENCE s START 9223372036854775807", next, "cannot be raised"},
 		{"negative half", "CREATE SEQUENCE s AS integer MINVALUE -2147483648 MAXVALUE -1 START -2147483648;" +
 			"SELECT setval('s', -2)", next, "may be in use"},
-		{"last time", "CREATE SEQUENCE s; ALTER SEQUENCE s SET (values = time); SELECT setval('s', 9223372036854775806)",
+		{"last time",
+			"CREATE SEQUENCE s; ALTER SEQUENCE s SET (values = time); SELECT setval('s', 9223372036854775806)",
 			next, "replace the sequence"},
 		{"all shuffled", `CREATE SEQUENCE s MAXVALUE 9000000000000000000; ALTER SEQUENCE s SET (values = shuffled);
 			ALTER SEQUENCE s RESTART 9000000000000000000`, next, "no room"},

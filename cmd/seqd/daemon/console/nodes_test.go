@@ -16,7 +16,8 @@ func TestQuorum(t *testing.T) {
 		want, wantNot string
 	}{
 		{"one follower is down", []Node{up, up, away}, "still has a quorum", "no quorum"},
-		{"a leader alone", []Node{up, away, away}, "There is no quorum Voters that respond to this node: 1 of 3.", "is the leader"},
+		{"a leader alone", []Node{up, away, away},
+			"There is no quorum Voters that respond to this node: 1 of 3.", "is the leader"},
 		{"a follower alone", []Node{away, up, away}, "There is no quorum", "has a quorum"},
 		{"with a non-voter", []Node{up, away, away, {}, {}}, "There is no quorum", "has a quorum"},
 		{"the leader is down", []Node{away, up, up}, "a is unreachable", "quorum"},

@@ -140,7 +140,12 @@ func exhaustionProblems(d *Data) (all []problem) {
 			more = strings.TrimSuffix("No values are left for "+row.Column, " for ")
 		}
 
-		all = append(all, problem{state: row.State, says: s.title() + says, more: more + ". " + row.Advice, sql: row.SQL})
+		all = append(all, problem{
+			state: row.State,
+			says:  s.title() + says,
+			more:  more + ". " + row.Advice,
+			sql:   row.SQL,
+		})
 	}
 
 	if low > namedMax {

@@ -36,7 +36,8 @@ func TestBlockedSessions(t *testing.T) {
 	many := slices.Repeat([]Block{{Root: idle, Blocked: 7, Waits: waits}}, blocksMax+1)
 	d := &Data{Now: now, Leader: "a", Blocks: many}
 	text, _ := elements(t, fetch(t, served(t, func() *Data { return d }).URL))
-	for _, want := range []string{"56 more sessions are", "7 more sessions are", "Not shown: 6 more waiting sessions."} {
+	for _, want := range []string{"56 more sessions are", "7 more sessions are",
+		"Not shown: 6 more waiting sessions."} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
 		}

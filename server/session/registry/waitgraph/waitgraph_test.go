@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "seqd/cmd/e2e/harness/testenv"
 	"seqd/engine"
 	"seqd/server/sql/query"
 )
