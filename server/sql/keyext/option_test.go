@@ -101,6 +101,7 @@ func TestOptionKeysAndColumnDefaults(t *testing.T) {
 	c.expect("ALTER SEQUENCE t_a_seq SET (keys = gapless)", `55000 cannot set keys=gapless on sequence "t_a_seq", because column "a"`)
 	c.expect("ALTER SEQUENCE t_b_seq SET (keys = counters)", `column "b"`)
 	c.expect("ALTER TABLE t ALTER a DROP DEFAULT; ALTER SEQUENCE t_a_seq SET (keys = gapless)", "")
+	c.expect("ALTER TABLE t ADD d text DEFAULT 'INV-' || nextval('s'); ALTER SEQUENCE s SET (keys = counters)", `column "d"`)
 	c.expect("ALTER SEQUENCE s SET (keys = counters)", "")
 	c.expect("INSERT INTO t (a) VALUES (5) RETURNING *", "[[5 1 1]]")
 }
