@@ -88,7 +88,10 @@ func TestOptionKeysSurvivesCopies(t *testing.T) {
 	sync := []string{"sync", "--from", db.dsn(0), "--to", bare.dsn(1)}
 	tooltest.WantLine(t, tooltest.Seqd(t, 1, append(sync, "--check", "--only", "invoices")...), "behind", "keys = 'gapless'")
 	tooltest.WantLine(t, tooltest.Seqd(t, 1, sync...), "failed", "tickets", "keys=counters")
-	bare.Exec("ALTER SEQUENCE tickets RESET (keys, retain)")
+	bare.script(`SELECT last_value FROM sequence_keys WHERE sequence = 'tickets'::regclass => 1
+		ALTER SEQUENCE tickets RESET (keys, retain)
+		ALTER SEQUENCE invoices RESET (keys), SET (retain = 2h)`)
+	db.Exec("ALTER SEQUENCE tickets SET (retain = 1min)") // The target keeps its longer default.
 	tooltest.Seqd(t, 0, sync...)
 	tooltest.Seqd(t, 0, append(sync, "--check")...)
 	bare.script(check)
