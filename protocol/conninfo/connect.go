@@ -43,6 +43,9 @@ func (p *Params) connectToFirst(
 		adjust(config)
 
 		conn, err := pgx.ConnectConfig(ctx, config)
+		if err != nil && reachesMySQL(ctx, &config.Config, err) {
+			err = ErrMySQLServer
+		}
 		if err == nil || isFinal(err) || ctx.Err() != nil {
 			return conn, h, p.ExplainLogin(h, err)
 		}

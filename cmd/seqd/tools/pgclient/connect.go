@@ -113,6 +113,9 @@ func connect(ctx context.Context, p *conninfo.Params, application string, adjust
 		conn, err = pgx.ConnectConfig(ctx, cfg)
 	}
 
+	if errors.Is(err, conninfo.ErrMySQLServer) {
+		return nil, fmt.Errorf("%s: %w", pgsql.Printable(placeOf(p.Show(host))), err)
+	}
 	if err != nil {
 		text := pgsql.Printable(connectError(p.Show(host), timeout, err).Error())
 		if HasCode(err, "3D000") { // invalid_catalog_name
@@ -203,7 +206,7 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 	switch {
 	case pgconn.Timeout(err):
 		return fmt.Errorf("%s: connection timed out after %v", place, timeout)
-	case strings.Contains(text, "invalid body length"):
+	case strings.Contains(text, "invalid body length"), strings.Contains(text, "received unexpected message"):
 		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", place)
 	}
 
