@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -86,6 +87,9 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 		MaxGap:          c.MaxGap,
 		IgnoreKeyMemory: c.IgnoreKeyMemory,
 		Waits:           advanceWaits,
+	}
+	if c.File != stdio && config.IsReusableFile(c.File) {
+		options.Dir = filepath.Dir(c.File)
 	}
 	if c.Gaps != nil {
 		options.Gaps = advance.Gaps(*c.Gaps)

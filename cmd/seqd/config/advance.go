@@ -28,7 +28,7 @@ type Advance struct {
 
 // Help returns the detailed description of the command.
 func (*Advance) Help() string {
-	return `The file names seqd, the PostgreSQL databases that store IDs, and queries for each sequence. Start with --draft, and see docs/moving.md or docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
+	return `The file names seqd, the PostgreSQL, MySQL or MariaDB databases that store IDs, and queries for each sequence. Start with --draft, and see docs/moving.md or docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
 
 It exits with status 0 on success, 1 if --check finds seqd behind, if IDs may repeat or if a sequence cannot be resumed yet, and 2 if it could not finish.`
 }

@@ -144,6 +144,7 @@ func appendLine(path, line string) error {
 // which container engines lack by default.
 const (
 	Postgres = "SEQD_REQUIRE_POSTGRES" // PostgreSQL 15
+	MariaDB  = "SEQD_REQUIRE_MARIADB"  // the server of MariaDB
 	Clients  = "SEQD_REQUIRE_CLIENTS"  // drivers, tools, a browser
 	Root     = "SEQD_REQUIRE_ROOT"     // setpriv, and permission to run programs as other users
 	History  = "SEQD_REQUIRE_HISTORY"  // the Git history, from which earlier releases are built

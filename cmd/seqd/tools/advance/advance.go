@@ -19,6 +19,8 @@
 // IDs. evidence.go lists what the command looks for besides their results. Phase 4 misses a writer that stores no ID
 // between the two reads, which can be as little as Waits.Settle apart.
 //
+// The jobs reach the application's databases only through a store and its dialect (store.go).
+//
 // The position after a restore is an estimate, which can be too small (estimates.go) or too large (fit.go).
 package advance
 
@@ -36,6 +38,9 @@ type Options struct {
 	Margin *uint64 // nil for the default; see margin.go
 	// Command is the command line that repeats the run with --resume, or "" if the file cannot be read again.
 	Command string
+
+	// Dir is the directory in which the file's relative paths start.
+	Dir string
 
 	Gaps            Gaps    // "" lets the state of each sequence decide
 	MaxGap          *uint64 // largest gap between IDs to advance over; nil for the rule in strays.go
@@ -82,6 +87,8 @@ type run struct {
 	readFailed bool  // whether a job has failed for another reason than a refusal
 	silent     error // set once seqd has not answered
 	keyGrowth  int64 // key memory that the jobs so far will use, in bytes
+
+	phaseBegan time.Time
 
 	steps, done int    // for Progress
 	step        string // description of the current step
@@ -240,6 +247,7 @@ func (r *run) checkMayAssign(j job, _ context.Context) error {
 
 // phase calls step for each of the jobs that has not failed. A phase without a verb is too short to show progress.
 func (r *run) phase(ctx context.Context, jobs []job, verb string, step func(job, context.Context) error) {
+	r.phaseBegan = time.Now()
 	for _, j := range jobs {
 		result := j.result()
 		if verb != "" {
@@ -309,8 +317,8 @@ func (r *run) collectWarnings() {
 
 func (r *run) close() {
 	for _, s := range r.sources {
-		if s.conn != nil {
-			s.conn.Close()
+		if s.isConnected() {
+			s.close()
 		}
 	}
 

@@ -3,6 +3,7 @@ package advance
 import (
 	"context"
 	"fmt"
+	"time"
 )
 
 // A gap looks unused if another document's transaction has stored its number, but has not committed. A job therefore
@@ -46,7 +47,7 @@ func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err erro
 // since the job has waited for the writers, or can start during this read. If it also commits during the read, only
 // another call notices it, so a run calls confirmGaps both before and after it loads the gaps.
 func (j *keysJob) confirmGaps(ctx context.Context) error {
-	if err := j.checkWriter(j.evidence.awaitWriters(ctx)); err != nil {
+	if err := j.checkWriter(j.evidence.awaitWritersSince(ctx, time.Now())); err != nil {
 		return err
 	}
 	if err := j.checkGaps(ctx); err != nil {
@@ -54,7 +55,7 @@ func (j *keysJob) confirmGaps(ctx context.Context) error {
 	}
 
 	clear(j.evidence.footprints) // A table can have gained a partition.
-	return j.checkWriter(j.evidence.awaitWriters(ctx))
+	return j.checkWriter(j.evidence.awaitWritersSince(ctx, time.Now()))
 }
 
 // checkWriter returns a refusal if an open transaction may be storing a number that a run has given to another
@@ -71,7 +72,7 @@ func (j *keysJob) checkWriter(w *openWriter) error {
 	}
 
 	return refuse("%s may be storing %s. The transaction must end first. %s. Then run the command again",
-		w, number, w.howToEnd())
+		w, number, w.howToEnd)
 }
 
 // checkGaps returns a refusal if a gap in j.filled is stored in another document than the one that receives it.

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 )
 
@@ -91,7 +90,7 @@ func (l *ledger) store(ctx context.Context) error {
 	}
 
 	err := l.target.change(ctx, pgsql.Format("SELECT seqd.set_doubts(%s, %s)", l.relation, text))
-	if pgclient.HasCode(err, "42501") { // insufficient_privilege
+	if isDenied(err) {
 		return refuse("%s. Connect to seqd as such a role", explain(err))
 	}
 	if err != nil {

@@ -15,12 +15,13 @@ import (
 )
 
 const draftHead = `# This file tells "seqd advance" where the IDs of each sequence are stored.
-# Keep passwords in ~/.pgpass.
+# Keep passwords in ~/.pgpass, and each password for MySQL in a file of its own.
 seqd: %s
 
-# The PostgreSQL databases that store IDs, each with a name of your choice.
+# The PostgreSQL, MySQL and MariaDB databases that store IDs, each with a name of your choice.
 databases:
   # shop: host=db1 dbname=shop user=watcher
+  # legacy: mysql://watcher@db2:3306/shop?password-file=mysql.password
 
 # For each sequence, check "keys", and write queries for all tables that store its IDs.
 # If no table stores them, write "queries: none".

@@ -33,9 +33,12 @@ func stillAhead(format string, args ...any) error {
 
 func isRefusal(err error) bool { return errors.As(err, new(*refusal)) }
 
+// isDenied reports whether PostgreSQL or seqd has answered with 42501 (insufficient_privilege).
+func isDenied(err error) bool { return pgclient.HasCode(err, "42501") }
+
 // refuseIfDenied turns the lack of a privilege on one object in seqd into a refusal.
 func refuseIfDenied(err error) error {
-	if pgclient.HasCode(err, "42501") { // insufficient_privilege
+	if isDenied(err) {
 		return refuse("%s. Connect to seqd as the owner", explain(err))
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // A table that the command has had no time to read can have later IDs. A table without relatives needs no time.
@@ -29,12 +30,13 @@ func TestUnreadRelativeIsADoubt(t *testing.T) {
 		must.OK(t, j.validate(t.Context()))
 
 		// The command examines only PostgreSQL, so the test supplies what it would have found there.
-		r.sources["a"].isSeqd = false
-		j.evidence.look(t.Context(), "a", func(s *source) error {
-			s.tables[s.layout.Table("public", entry.name).OID] = true
-			return nil
-		})
-		j.evidence.columns = []*column{{columnName: columnName{"public", entry.name, "id"}, query: entry.ordinary[0]}}
+		p := r.sources["a"].store.(*postgres)
+		p.layout, err = pginspect.ReadLayout(t.Context(), p.conn)
+		must.OK(t, err)
+		p.tables[p.layout.Table("public", entry.name).OID] = true
+		j.evidence.columns = []*column{
+			{columnName: columnName{"public", entry.name, "id"}, query: entry.ordinary[0], dialect: postgresDialect},
+		}
 
 		r.Waits.Timeout = -time.Second
 		j.evidence.warnAboutRelatives(t.Context(), j.sequence.Params, after(0))

@@ -1,6 +1,7 @@
 package advance
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,9 +11,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"seqd/cmd/seqd/tools/mysqlclient"
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/cmd/seqd/tools/yamlfile"
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 	"seqd/protocol/textfile"
 	"seqd/server/sql/parser"
@@ -20,9 +23,9 @@ import (
 
 // File says where the IDs of each sequence are stored. docs/advance.md describes its syntax.
 type File struct {
-	seqd      string            // connection string of seqd
-	database  string            // the database in that string
-	databases map[string]string // connection strings of the application's databases, by the file's names
+	seqd      string               // connection string of seqd
+	database  string               // the database in that string
+	databases map[string]*database // the application's databases, by the file's names
 	sequences []sequenceEntry
 	rows      []rowEntry
 	yaml      string // the text of the file, unless it is JSON
@@ -59,6 +62,8 @@ type query struct {
 	sql      pgsql.Text
 	line     int
 	optional bool // whether the command has made the query up, and ignores its errors
+	// tables lists the tables whose AUTO_INCREMENT has generated the IDs. It is nil unless the file has that field.
+	tables *[]tableName
 }
 
 // Parse parses a file, which is YAML or JSON.
@@ -81,7 +86,7 @@ func Parse(content []byte) (*File, error) {
 		return nil, err
 	}
 
-	f := &File{databases: map[string]string{}}
+	f := &File{databases: map[string]*database{}}
 	if !json.Valid(text) {
 		f.yaml = string(text)
 	}
@@ -133,13 +138,24 @@ func (f *File) checkEntries() error {
 }
 
 // addDatabase parses an entry of the section "databases".
-func (f *File) addDatabase(key, value *yaml.Node) (err error) {
+func (f *File) addDatabase(key, value *yaml.Node) error {
 	if strings.ContainsAny(key.Value, ",=/") {
 		return yamlfile.ErrorAt(key,
 			`expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
 	}
 
-	f.databases[key.Value], _, err = connectionString(value)
+	if conninfo.IsMySQLURL(value.Value) {
+		address, err := mysqlclient.ParseURL(value.Value)
+		if err != nil {
+			return yamlfile.ErrorAt(value, "%v", err)
+		}
+
+		f.databases[key.Value] = inMySQL(address)
+		return nil
+	}
+
+	dsn, _, err := connectionString(value)
+	f.databases[key.Value] = inPostgres(dsn)
 	return err
 }
 
@@ -290,6 +306,29 @@ func (f *File) isJoinedComment(part string) bool {
 	return f.yaml != "" && strings.HasPrefix(part, "--") && !strings.Contains(f.yaml, part)
 }
 
+// parseQuery parses a query, which is either text, or a mapping with the fields "query" and "table".
+func (f *File) parseQuery(database string, node *yaml.Node) (q query, err error) {
+	isQueryField := func(n *yaml.Node) bool { return n.Value == "query" }
+	if node.Kind == yaml.MappingNode && slices.ContainsFunc(node.Content, isQueryField) {
+		field, err := fields(node, "query", "table")
+		if err != nil {
+			return q, err
+		}
+
+		if tables := field["table"]; tables != nil {
+			if q.tables, err = f.databases[database].parseTables(tables); err != nil {
+				return q, err
+			}
+		}
+		node = cmp.Or(field["query"], node)
+	}
+
+	q.database = database
+	q.sql = pgsql.Written(node.Value)
+	q.line = node.Line
+	return q, f.checkQuery(node)
+}
+
 // parseQueries parses the queries of an entry. The node is nil if the entry has no such field.
 func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error) {
 	if node != nil && node.Kind == yaml.ScalarNode && node.Value == "none" {
@@ -299,18 +338,19 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 	err = eachPair(node, func(key, value *yaml.Node) error {
 		for database := range strings.SplitSeq(key.Value, ",") {
 			database = strings.TrimSpace(database)
-			if f.databases[database] == "" {
+			if f.databases[database] == nil {
 				return yamlfile.ErrorAt(key, `%q is not listed under "databases"`, connstring.Hide(database))
 			}
 			if len(yamlfile.Elements(value)) == 0 {
 				return yamlfile.ErrorAt(key, "expected a query after the colon")
 			}
 
-			for _, sql := range yamlfile.Elements(value) {
-				if err := f.checkQuery(sql); err != nil {
+			for _, element := range yamlfile.Elements(value) {
+				q, err := f.parseQuery(database, element)
+				if err != nil {
 					return err
 				}
-				queries = append(queries, query{database: database, sql: pgsql.Written(sql.Value), line: sql.Line})
+				queries = append(queries, q)
 			}
 		}
 

@@ -87,6 +87,16 @@ var invalidFiles = map[string]string{
 	head + "sequences: [s]":        "line 5: expected indented lines",
 	head + "sequences:\n\ts":       "line 6 begins with a tab",
 
+	"seqd: mysql://u:secret@db/ids":                "line 1: invalid connection string: the URL is for MySQL",
+	head + "  m: mysql://u:secret/x@db/shop":       "line 5: invalid MySQL URL",
+	head + "  m: jdbc:mysql://db/?password=secret": "line 5: invalid MySQL URL",
+
+	head + "sequences: {s: {keys: none, queries: {a: {query: SELECT 1, table: t}}}}":                        `"table" is only for MySQL`,
+	head + "sequences: {s: {keys: none, queries: {a: {query: SELECT 1, tables: t}}}}":                       `unknown field "tables"`,
+	head + "sequences: {s: {keys: none, queries: {a: {table: t}}}}":                                         "expected a query",
+	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, table: a.b.c}}}}": "expected TABLE",
+	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, table: }}}}":      "expected TABLE",
+
 	head + "sequences: {s: {queries: none}}":                                   `s needs "keys: none"`,
 	head + "sequences: {s: {keys: yes, queries: none}}":                        `s needs "keys: none"`,
 	head + "sequences: {s: {keys: counters, queries: none}}":                   `s needs "queries-without-key: none"`,

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 	"seqd/protocol/phrase"
@@ -24,21 +23,20 @@ func (c capacity) fits(id int64) bool { return c.lowest <= id && id <= c.highest
 
 // addCapacities records the capacities of the columns from which a query takes its IDs. If they are unknown, the type
 // of its result stands in for them, unless the query is a constant.
-func (e *evidence) addCapacities(q query, columns []*column, result pginspect.Type) {
+func (e *evidence) addCapacities(q query, columns []*column, result resultColumn) {
 	if len(columns) == 0 && selectList.MatchString(q.sql.String()) {
-		lowest, highest := result.Bounds()
 		name := fmt.Sprintf("the column of the query on line %d", q.line)
-		e.capacities = append(e.capacities, capacity{name, lowest, highest})
+		e.capacities = append(e.capacities, capacity{name, result.lowest, result.highest})
 	}
 
 	// An expression can use several columns of a table, as in CASE kind WHEN 1 THEN id END. The widest has the IDs.
-	highest := map[uint32]int64{}
+	highest := map[pgsql.Text]int64{}
 	for _, c := range columns {
-		highest[c.oid] = max(highest[c.oid], c.highest)
+		highest[c.tableSQL()] = max(highest[c.tableSQL()], c.highest)
 	}
 
 	for _, c := range columns {
-		if c.highest == highest[c.oid] {
+		if c.highest == highest[c.tableSQL()] {
 			e.capacities = append(e.capacities, capacity{c.String(), c.lowest, c.highest})
 		}
 	}

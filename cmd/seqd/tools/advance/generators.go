@@ -3,105 +3,105 @@ package advance
 import (
 	"context"
 	"fmt"
+	"strings"
 
-	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 )
 
-// generator is a used sequence in PostgreSQL that belongs to a column of a job. It shows the IDs of deleted rows.
+// generator is a used sequence or AUTO_INCREMENT that belongs to a column of a job. It shows the IDs of deleted rows.
+// Its values are those that the column stores.
 type generator struct {
-	pginspect.Generator
-	column *column
-	last   int64 // the furthest ID that it may have generated
+	kind, name string // as in "the KIND NAME"
+	column     *column
+
+	start, limit int64 // the ends of its range
+	ascending    bool
+	step         uint64 // the distance between two of its values
+	follows      bool   // whether it also moves past the IDs that inserts supply
+	direct       bool   // whether the inserts that use it store IDs of this numbering
+	retirement   string // the statement after which no insert uses it; "" if none does
+
+	used bool  // Only store.generators returns one that is not.
+	last int64 // the furthest ID that it may have generated
 	// poolEnd is the furthest ID in the counter's range that an application may have derived from last. It determines
 	// only how far a counter moves, and never whether the generator counts.
 	poolEnd int64
-	// previous is the value of last when the job first read the sequence.
+	// previous is the value of last when the job first read the generator.
 	previous int64
 	// interleaved is set if its coming values lie between those of the counter. Its earlier values may not have.
 	interleaved bool
 }
 
 func (g *generator) String() string {
-	return fmt.Sprintf("the sequence %s in database %s",
-		pgsql.Printable(g.Sequence.String()), pgsql.Printable(g.column.query.database))
+	return pgsql.Printable(fmt.Sprintf("the %s %s in database %s", g.kind, g.name, g.column.query.database))
 }
 
 // describe returns the part of Findings.Found that explains a move past the generator.
 func (g *generator) describe() string {
+	kind := strings.TrimSuffix(g.kind, " of")
 	if g.poolEnd != g.last {
-		return fmt.Sprintf(", sequence at %d, block to %d", g.last, g.poolEnd)
+		return fmt.Sprintf(", %s at %d, block to %d", kind, g.last, g.poolEnd)
 	}
-	return fmt.Sprintf(", sequence at %d", g.last)
+	return fmt.Sprintf(", %s at %d", kind, g.last)
 }
 
-// generators reads the sequences that can have generated values of a counter, which is at the given position.
-func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequence.State) []*generator {
+// generators reads the generators that can have produced values of a counter, which is at the given position.
+func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequence.State) ([]*generator, error) {
 	var all []*generator
-	seen := map[*pginspect.Sequence]bool{}
+	seen := map[[2]string]bool{}
 
 	for _, c := range e.columns {
-		e.look(ctx, c.query.database, func(s *source) error {
-			for _, found := range s.layout.Generators(c.schema, c.table, c.column) {
-				if seen[found.Sequence] {
-					continue
-				}
+		isNew := func(name string) bool {
+			place := [2]string{c.query.database, name}
+			defer func() { seen[place] = true }()
+			return !seen[place]
+		}
 
-				seen[found.Sequence] = true
+		var found []*generator
+		err := e.look(ctx, c.query, func(s *source) (err error) {
+			found, err = s.generators(ctx, e, c, isNew)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
 
-				reach, used, err := found.ReadReach(ctx, s.conn)
-				if pgclient.HasCode(err, "42501") { // insufficient_privilege
-					e.warnOfFailedLook(c.query.database,
-						explain(err)+". Grant the role SELECT on the sequence "+pgsql.Printable(found.Sequence.String()))
-					continue
-				}
-				if err != nil {
-					return err
-				}
-
-				if _, known := e.positions[found.Sequence]; !known {
-					e.positions[found.Sequence] = reach.Last
-				}
-
-				g := &generator{Generator: found, column: c, previous: e.positions[found.Sequence]}
-				g.setReach(reach, p, at)
-				if used && g.overlaps(p, at) {
-					all = append(all, g)
-				}
+		for _, g := range found {
+			if _, known := e.positions[g.String()]; !known {
+				e.positions[g.String()] = g.last
 			}
 
-			return nil
-		})
+			g.previous = e.positions[g.String()]
+			g.relateTo(p, at)
+			if g.used && g.overlaps(p, at) {
+				all = append(all, g)
+			}
+		}
 	}
 
-	return all
+	return all, nil
 }
 
-// setReach records how far the generator has come, in relation to a counter at the given position.
-func (g *generator) setReach(reach pginspect.Reach, p sequence.Params, at sequence.State) {
-	g.last = reach.Last
-
-	keepsItsResidue := sequence.Apart(g.Stored(0), g.Stored(g.Sequence.Increment), p.Increment)
+// relateTo sets the fields that depend on a counter, which is at the given position.
+func (g *generator) relateTo(p sequence.Params, at sequence.State) {
+	keepsItsResidue := g.step%sequence.Distance(p.Increment, 0) == 0
 	g.interleaved = keepsItsResidue && !sequence.Apart(g.last, at.LastValue, p.Increment)
 
 	switch {
 	case g.interleaved: // The IDs after its value are the counter's own.
 		g.poolEnd = g.last
-	case checkRange(p, reach.PoolEnd) != nil:
+	case checkRange(p, g.poolEnd) != nil:
 		g.poolEnd = end(p)
-	default:
-		g.poolEnd = reach.PoolEnd
 	}
 }
 
 // overlaps reports whether the generator's range has any of the values that a counter has left.
 func (g *generator) overlaps(p sequence.Params, at sequence.State) bool {
-	s := g.Sequence
-	startsLater := isAhead(p, after(end(p)), g.Stored(s.Start))
-	endsEarlier := !isAhead(p, at, g.Stored(s.Unfed().Limit(nil)))
-	sameDirection := s.Ascending() == (p.Increment > 0)
+	startsLater := isAhead(p, after(end(p)), g.start)
+	endsEarlier := !isAhead(p, at, g.limit)
+	sameDirection := g.ascending == (p.Increment > 0)
 	return sameDirection && !startsLater && !endsEarlier
 }
 
@@ -137,16 +137,16 @@ func (e *evidence) furthestGenerator(
 func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generator, error) {
 	p := k.params
 	reached := sequence.State{LastValue: p.Start}
-	all := e.generators(ctx, p, reached)
+	all, err := e.generators(ctx, p, reached)
 	if len(all) == 0 {
-		return nil, nil
+		return nil, err
 	}
 
 	e.warnIfInUse(all)
 
 	for _, q := range k.queries {
-		sql := pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM %s", furthest(p), k.from(q))
-		err := e.run.eachNumber(ctx, q, sql, func(number int64) error {
+		d := e.run.dialect(q)
+		err := e.run.eachNumber(ctx, q, d.selectFurthest(p.Increment, k.from(d, q)), func(number int64) error {
 			if isAhead(p, reached, number) {
 				reached = after(number)
 			}
@@ -165,20 +165,21 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generato
 	return g, nil
 }
 
-// vouches reports whether a generator at a value shows that the IDs before it are no strays. setval(max(id)) makes a
-// sequence follow a placeholder, so a position in the last tenth of the range shows nothing.
-func (e *evidence) vouches(p sequence.Params, value int64) bool {
+// vouches reports whether a generator shows that the IDs before its position are no strays. setval(max(id)) makes a
+// sequence follow a placeholder, so a position in the last tenth of the range shows nothing. Neither does any position
+// of a generator that follows by itself.
+func (e *evidence) vouches(p sequence.Params, g *generator) bool {
 	p = e.storable(p)
-	if e.run.MaxGap != nil || checkRange(p, value) != nil {
+	if g.follows || e.run.MaxGap != nil || checkRange(p, g.last) != nil {
 		return false
 	}
 
-	return p.StepsLeft(value) >= p.StepsLeft(p.Start)/10
+	return p.StepsLeft(g.last) >= p.StepsLeft(p.Start)/10
 }
 
 // vouchedFor returns the position from which a move needs a check for strays. The generator can be nil.
 func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, g *generator) sequence.State {
-	if g != nil && isAhead(p, from, g.last) && e.vouches(p, g.last) {
+	if g != nil && isAhead(p, from, g.last) && e.vouches(p, g) {
 		return after(g.last)
 	}
 	return from
@@ -204,7 +205,7 @@ func (e *evidence) reasonNotToPass(ctx context.Context, p sequence.Params, reach
 		return "the gap exceeds --max-gap" + override
 	case limit != nil:
 		return "" // The user's limit replaces the remaining checks.
-	case gap > halfRange && !e.vouches(p, g.last):
+	case gap > halfRange && !e.vouches(p, g):
 		return "few values would remain" + override
 	case e.excludesIDs(ctx, p, reached, g):
 		return "the queries exclude later IDs of " + g.column.String() + override
@@ -220,13 +221,13 @@ func (e *evidence) excludesIDs(ctx context.Context, p sequence.Params, reached s
 		return false
 	}
 
-	var id *int64
-	e.look(ctx, g.column.query.database, func(s *source) error {
-		from := sequence.Skip(p, reached, pginspect.DefaultMaxGap)
-		id, _ = g.column.findBetween(ctx, s.conn, p, from, g.last) // Without an answer, the generator counts.
-		return nil
-	})
+	s, err := e.run.source(ctx, g.column.query.database)
+	if err != nil {
+		return false
+	}
 
+	from := sequence.Skip(p, reached, pginspect.DefaultMaxGap)
+	id, _ := s.findAfter(ctx, g.column, p, from, g.last) // Without an answer, the generator counts.
 	return id != nil
 }
 
@@ -239,24 +240,16 @@ func (e *evidence) warnIfInUse(all []*generator) {
 	}
 
 	for _, g := range all {
-		c := g.Filled
-		if c == nil || g.interleaved || g.Sequence.Note != nil {
+		if g.retirement == "" || g.interleaved {
 			continue
 		}
 
-		action := "DROP DEFAULT"
-		if c.Identity {
-			action = "DROP IDENTITY"
-		} else if c.Domain != "" {
-			action = "SET DEFAULT NULL"
-		}
-
 		condition := ""
-		if !g.Direct {
+		if !g.direct {
 			condition = ", and if that table shares this numbering"
 		}
 
-		warn("inserts can still take IDs from %s, and seqd would return them again. Once a run has advanced this entry%s, run there: ALTER TABLE %s ALTER %s %s;",
-			g, condition, c.Table.SQL(), pgsql.Identifier(c.Name), action)
+		warn("inserts can still take IDs from %s, and seqd would return them again. Once a run has advanced this entry%s, run there: %s;",
+			g, condition, g.retirement)
 	}
 }

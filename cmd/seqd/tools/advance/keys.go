@@ -91,6 +91,10 @@ func (j *keysJob) isRestored() bool {
 }
 
 func (j *keysJob) read(ctx context.Context) error {
+	if err := j.run.checkKeys(ctx, j.queries()); err != nil {
+		return err
+	}
+
 	c := j.newComparison(&j.Findings)
 	if !j.run.Check {
 		return j.planChanges(ctx, c)
@@ -162,6 +166,9 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	if !hasForgotten && isFirstMove && c.generated == nil {
 		e.warnAboutUnknownGenerator()
+	}
+	if !hasForgotten && (isFirstMove || c.Ahead > 0) {
+		e.doubtUnnamedGenerators()
 	}
 
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
@@ -298,7 +305,7 @@ func examples(keys map[string]bool) string {
 func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 	for _, m := range c.longest {
 		from := j.evidence.vouchedFor(c.params, m.from, c.generated)
-		err := j.evidence.checkMove(ctx, c.params, from, m.to, j.queries().numbersOf(m.key))
+		err := j.evidence.checkMove(ctx, c.params, from, m.to, j.run.numbersOf(j.queries(), m.key))
 		if isRefusal(err) {
 			return refuse("key %s: %v", quoteKey(m.key), err)
 		}

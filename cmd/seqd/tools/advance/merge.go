@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 )
@@ -38,9 +37,9 @@ type keyedQueries struct {
 	byRequest  bool // whether to sort the documents of a key by request ID, instead of by number
 }
 
-// sql returns one query that combines those for a database. Its order is that of compare.
-func (k keyedQueries) sql(queries []query) pgsql.Text {
-	all := k.union(queries)
+// sql returns one query that combines those of k, which are all for one database. Its order is that of compare.
+func (k keyedQueries) sql(d *dialect) pgsql.Text {
+	all := k.union(d)
 	order := pgsql.Text("ASC")
 	if k.params.Increment < 0 {
 		order = "DESC"
@@ -52,7 +51,7 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 		return documents + "2"
 	}
 	if k.documents {
-		return documents + "3 " + order + " NULLS FIRST, 2"
+		return documents + pgsql.Format(d.nullsFirst, order) + ", 2"
 	}
 
 	group := pgsql.Text("k")
@@ -60,60 +59,62 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 		group = pgsql.Format("k, v %% (%d)", k.params.Increment)
 	}
 
-	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s "+
-		"WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s",
-		furthest(k.params), all, group, order)
+	return pgsql.Format("SELECT k, %s, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s",
+		d.noBytes, d.furthest(k.params.Increment), all, group, order)
 }
 
 // union returns a FROM item with the rows of all queries. Its columns are the key k, the request ID r and the number v.
-func (k keyedQueries) union(queries []query) pgsql.Text {
-	const empty pgsql.Text = "''::pg_catalog.bytea"
-
-	var key []pgsql.Text
-	for i := range k.keyColumns {
-		key = append(key, pgsql.Format("pg_catalog.convert_to(k%d::pg_catalog.text, 'UTF8')", i))
+func (k keyedQueries) union(d *dialect) pgsql.Text {
+	key := d.noBytes
+	if k.keyColumns > 0 {
+		var parts []pgsql.Text
+		for _, name := range keyNames(k.keyColumns) {
+			parts = append(parts, pgsql.Format(d.bytes, name))
+		}
+		key = d.joinBytes(parts)
 	}
-	if k.keyColumns == 0 {
-		key = append(key, empty)
-	}
 
-	request := empty
+	request := d.noBytes
 	if k.documents {
-		request = "pg_catalog.convert_to(r::pg_catalog.text, 'UTF8')"
+		request = pgsql.Format(d.bytes, pgsql.Text("r"))
 	}
 
 	var branches []pgsql.Text
-	for _, q := range queries {
-		branches = append(branches, pgsql.Format("SELECT %s, %s, v::pg_catalog.int8 FROM %s",
-			pgsql.Join(key, " || pg_catalog.decode('00', 'hex') || "), request, k.from(q)))
+	for _, q := range k.queries {
+		branches = append(branches, pgsql.Format("SELECT %s AS k, %s AS r, %s AS v FROM %s",
+			key, request, pgsql.Format(d.bigint, pgsql.Text("v")), k.from(d, q)))
 	}
 
-	return "(" + pgsql.Join(branches, " UNION ALL ") + ") u (k, r, v)"
+	return "(" + pgsql.Join(branches, " UNION ALL ") + ") u"
+}
+
+// keyNames returns k0, k1 and so on.
+func keyNames(count int) (names []pgsql.Text) {
+	for i := range count {
+		names = append(names, pgsql.Format("k%d", i))
+	}
+	return names
 }
 
 // from returns a query as a FROM item. Its columns are k0, k1 and so on, r if it has request IDs, and v.
-func (k keyedQueries) from(q query) pgsql.Text {
-	var names []pgsql.Text
-	for i := range k.keyColumns {
-		names = append(names, pgsql.Format("k%d", i))
-	}
-
+func (k keyedQueries) from(d *dialect, q query) pgsql.Text {
+	names := keyNames(k.keyColumns)
 	if k.requests {
 		names = append(names, "r")
 	}
 
-	return pgsql.Format("(%s) q (%s)", q.sql, pgsql.Join(append(names, "v"), ", "))
+	return pgsql.Format(d.subquery, q.sql, pgsql.Join(append(names, "v"), ", "))
 }
 
 // numbersOf returns queries for the numbers of one key of a sequence.
-func (k keyedQueries) numbersOf(key string) []query {
-	const sql = "SELECT v FROM %s " +
-		"WHERE pg_catalog.convert_to(k0::pg_catalog.text, 'UTF8') = pg_catalog.decode(%s, 'hex')"
+func (r *run) numbersOf(k keyedQueries, key string) []query {
 	hexKey := pgsql.Literal(hex.EncodeToString([]byte(key)))
 
 	queries := slices.Clone(k.queries)
 	for i, q := range queries {
-		queries[i].sql = pgsql.Format(sql, k.from(q), hexKey)
+		d := r.dialect(q)
+		queries[i].sql = pgsql.Format("SELECT v FROM %s WHERE %s = %s",
+			k.from(d, q), pgsql.Format(d.bytes, pgsql.Text("k0")), pgsql.Format(d.fromHex, hexKey))
 	}
 	return queries
 }
@@ -138,29 +139,57 @@ func (k keyedQueries) compare(a, b record) int {
 
 // cursor is the unread part of one database's records.
 type cursor struct {
-	query  query // the first of the database's queries
-	stream *pgclient.Stream
-	head   record
-	done   bool
+	query query // the first of the database's queries
+	rows  rows
+	row   resultRow // the source of head
+	head  record
+	done  bool
 }
 
 // next reads the next record into c.head, or sets c.done.
 func (c *cursor) next() error {
-	values, err := c.stream.Next()
-	c.done = values == nil
+	found, err := c.rows.next(&c.row)
+	c.done = !found
 	switch {
 	case err != nil:
 		return c.query.wrap(err)
 	case c.done:
 		return nil
-	case values[0] == nil:
+	case c.row.key == nil:
 		nullKey := errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE")
 		return refuse("%v", c.query.wrap(nullKey))
 	}
 
-	c.head = record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil}
-	if c.head.Numbered {
-		c.head.Number = bigint(values[2])
+	c.head = record{string(c.row.key), string(c.row.request), c.row.number, c.row.hasNumber}
+	return nil
+}
+
+// perDatabase divides the queries by their database.
+func (k keyedQueries) perDatabase() (parts []keyedQueries) {
+	byDatabase := map[string][]query{}
+	for _, q := range k.queries {
+		byDatabase[q.database] = append(byDatabase[q.database], q)
+	}
+
+	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
+		k.queries = byDatabase[database]
+		parts = append(parts, k)
+	}
+
+	return parts
+}
+
+// checkKeys returns a refusal if comparing the keys as bytes would split one of them.
+func (r *run) checkKeys(ctx context.Context, k keyedQueries) error {
+	for _, part := range k.perDatabase() {
+		q := part.queries[0]
+		s, err := r.source(ctx, q.database)
+		if err != nil {
+			return err
+		}
+		if err := s.checkKeys(ctx, part); err != nil {
+			return q.wrap(err)
+		}
 	}
 
 	return nil
@@ -169,26 +198,21 @@ func (c *cursor) next() error {
 // eachBatch calls visit with all records of the queries, in order. The slice is valid only during the call. Every
 // database has taken its snapshot before the first call.
 func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record) error) error {
-	byDatabase := map[string][]query{}
-	for _, q := range k.queries {
-		byDatabase[q.database] = append(byDatabase[q.database], q)
-	}
-
 	var cursors []*cursor
-	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
-		q := byDatabase[database][0]
-		conn, err := r.source(ctx, q.database)
+	for _, part := range k.perDatabase() {
+		q := part.queries[0]
+		s, err := r.source(ctx, q.database)
 		if err != nil {
 			return err
 		}
 
-		stream, err := conn.Stream(ctx, k.sql(byDatabase[database]))
+		result, err := s.stream(ctx, part.sql(r.dialect(q)))
 		if err != nil {
 			return q.wrap(err)
 		}
-		defer stream.Close()
+		defer result.close()
 
-		cursors = append(cursors, &cursor{query: q, stream: stream})
+		cursors = append(cursors, &cursor{query: q, rows: result})
 	}
 
 	return k.merge(cursors, visit)

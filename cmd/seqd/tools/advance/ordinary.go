@@ -75,7 +75,11 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 		}
 	}
 
-	generators := e.generators(ctx, d.Params, j.before)
+	generators, err := e.generators(ctx, d.Params, j.before)
+	if err != nil {
+		return err
+	}
+
 	if d.values == "shuffled" {
 		err = j.checkShuffled(stored.positions, generators)
 	} else {
@@ -145,6 +149,15 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 	reached := j.predict()
 	if j.run.Check {
 		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.interleaved })
+	}
+
+	// Such a generator can have followed IDs that seqd has returned since the search.
+	if slices.ContainsFunc(all, func(g *generator) bool { return g.follows && isAhead(p, reached, g.last) }) {
+		now, err := j.sequence.position(ctx)
+		if err != nil {
+			return err
+		}
+		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.follows && !isAhead(p, now, g.last) })
 	}
 
 	g := e.furthestGenerator(ctx, p, reached, all)
@@ -238,8 +251,12 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 		return
 	}
 
-	if j.ledger.remember(wasUncalled, !j.before.IsCalled) && !hasGenerator && d.values == "" {
+	isFirstMove := j.ledger.remember(wasUncalled, !j.before.IsCalled)
+	if isFirstMove && !hasGenerator && d.values == "" {
 		e.warnAboutUnknownGenerator()
+	}
+	if (isFirstMove || (j.Status == Ahead && !d.isSuspended())) && d.values == "" {
+		e.doubtUnnamedGenerators()
 	}
 
 	if d.values == "shuffled" {
@@ -281,7 +298,11 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 	e := j.evidence
 	e.awaitWriters(ctx)
 
-	generators := e.generators(ctx, d.Params, j.before)
+	generators, err := e.generators(ctx, d.Params, j.before)
+	if err != nil {
+		return err
+	}
+
 	stored, err := j.search(ctx, true)
 	if err != nil {
 		return err
@@ -294,7 +315,7 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 			continue
 		}
 
-		if g.Direct {
+		if g.direct {
 			return j.run.stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
 		}
 		e.doubt("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again",

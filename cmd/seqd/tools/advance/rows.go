@@ -136,6 +136,10 @@ func (j *rowsJob) queries() keyedQueries {
 }
 
 func (j *rowsJob) read(ctx context.Context) (err error) {
+	if err := j.run.checkKeys(ctx, j.queries()); err != nil {
+		return err
+	}
+
 	c := &comparison{Findings: &j.Findings, params: rowParams}
 	if j.run.Check {
 		return j.compare(ctx, c)

@@ -29,7 +29,7 @@ func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error)
 	d := j.sequence
 	s := &search{ordinaryJob: j}
 
-	var filter pgsql.Text
+	var own *sequence.State // a position of the counter, if only its own IDs count
 	needsFilter := ownOnly && isInterleaved(d.Params)
 	if needsFilter || d.values == "shuffled" {
 		at, err := d.position(ctx)
@@ -38,7 +38,7 @@ func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error)
 		}
 
 		if needsFilter {
-			filter = pgsql.Format(" WHERE (v::numeric - (%d)) %% (%d) = 0", at.LastValue, d.Increment)
+			own = &at
 		} else {
 			s.positions = newMove(d.Params, at, d.Max, d.Max, j.run.MaxGap)
 		}
@@ -49,7 +49,7 @@ func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error)
 		if d.values == "shuffled" {
 			err = s.findShuffled(ctx, q)
 		} else {
-			err = s.findLast(ctx, q, filter)
+			err = s.findLast(ctx, q, own)
 		}
 		if err != nil {
 			return nil, err
@@ -67,9 +67,16 @@ func (s *search) note(id, position int64) {
 	}
 }
 
-// findLast finds a query's furthest ID. PostgreSQL uses an index for that, if there is one.
-func (s *search) findLast(ctx context.Context, q query, filter pgsql.Text) error {
-	sql := pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM (%s) q (v)%s", furthest(s.sequence.Params), q.sql, filter)
+// findLast finds a query's furthest ID. The database uses an index for that, if there is one. If own is not nil, only
+// the IDs count that the counter can reach from that position.
+func (s *search) findLast(ctx context.Context, q query, own *sequence.State) error {
+	d := s.run.dialect(q)
+	sql := d.selectFurthest(s.sequence.Increment, d.numbers(q.sql))
+	if own != nil {
+		sql += pgsql.Format(" WHERE (%s - (%d)) %% (%d) = 0",
+			pgsql.Format(d.exact, pgsql.Text("v")), own.LastValue, s.sequence.Increment)
+	}
+
 	return s.run.eachNumber(ctx, q, sql, func(id int64) error {
 		s.note(id, id)
 		return nil
@@ -85,7 +92,8 @@ func (s *search) findShuffled(ctx context.Context, q query) error {
 	d := s.sequence
 	batch := make([]int64, 0, shuffledBatch)
 
-	sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (%s) q (v) WHERE v >= (%d)", q.sql, d.Min)
+	dialect := s.run.dialect(q)
+	sql := dialect.selectAll(dialect.numbers(q.sql)) + pgsql.Format(" WHERE v >= (%d)", d.Min)
 	err := s.run.eachNumber(ctx, q, sql, func(id int64) error {
 		if err := checkRange(d.Params, id); err != nil {
 			return err

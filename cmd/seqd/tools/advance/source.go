@@ -2,90 +2,63 @@ package advance
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
-	"seqd/cmd/seqd/tools/pgclient"
-	"seqd/cmd/seqd/tools/pginspect"
+	"go.yaml.in/yaml/v3"
+
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/protocol/phrase"
 )
 
-// source is one of the application's databases.
-type source struct {
-	conn    *pgclient.Conn
-	err     error // why the connection failed; it is not tried again
-	isSeqd  bool
-	doubted bool // whether a warning says that the queries may miss IDs there
-
-	layout      *pginspect.Layout // nil until it is needed
-	unexamined  bool              // whether the role or the server cannot show the evidence
-	tables      map[uint32]bool   // the tables from which any query takes IDs
-	openWriters map[string]bool   // the transactions for which the run has waited in vain
+// database is an entry of the section "databases".
+type database struct {
+	dialect  *dialect
+	newStore func(*source) store
+	// parseTables parses the field "table" of a query.
+	parseTables func(*yaml.Node) (*[]tableName, error)
 }
 
-// source returns a connection to the database that has the given name in the file.
-func (r *run) source(ctx context.Context, name string) (*pgclient.Conn, error) {
+// source is the state of one of the application's databases during a run.
+type source struct {
+	store
+	run  *run
+	name string // as the file has it
+
+	err         error           // why the connection failed; it is not tried again
+	doubted     bool            // whether a warning says that the queries may miss IDs there
+	openWriters map[string]bool // the transactions for which the run has waited in vain
+}
+
+// source returns the database that has the given name in the file, with an open connection.
+func (r *run) source(ctx context.Context, name string) (*source, error) {
 	s := r.sources[name]
 	if s == nil {
-		s = &source{tables: map[uint32]bool{}, openWriters: map[string]bool{}}
+		s = &source{run: r, name: name, openWriters: map[string]bool{}}
+		s.store = r.file.databases[name].newStore(s)
 		r.sources[name] = s
 	}
 
-	if s.err == nil && (s.conn == nil || s.conn.IsClosed()) {
-		s.err = r.connect(ctx, name, s)
+	if s.err == nil && !s.isConnected() {
+		s.err = s.connect(ctx)
 	}
 	if s.err != nil {
 		return nil, fmt.Errorf("database %s: %s", pgsql.Printable(name), explain(s.err))
 	}
 
-	return s.conn, nil
+	return s, nil
 }
 
-// connect connects to a source, and checks that it is safe to read from it. A standby only delays the alarm of a check.
-func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
-	connect := pgclient.ConnectPrimary
-	if r.Check {
-		connect = pgclient.Connect
-	}
+// dialect returns the dialect of a query.
+func (r *run) dialect(q query) *dialect { return r.file.databases[q.database].dialect }
 
-	s.conn, err = connect(ctx, r.file.databases[name])
-	if err != nil {
-		return err
-	}
-
-	s.isSeqd, err = s.conn.IsSeqd(ctx)
-	if err != nil {
-		return err
-	}
-
-	err = s.conn.MayRunWritten(ctx)
-	if _, refused := errors.AsType[*pgclient.UserCodeError](err); refused {
-		return fmt.Errorf("%w, if you pass it to seqd doctor", err) // This command lacks --print-grants.
-	}
-	if err != nil {
-		return err
-	}
-
-	var standby bool
-	if err := s.conn.QueryRow(ctx, "SELECT pg_is_in_recovery()").Scan(&standby); err != nil {
-		return err
-	}
-
-	if standby && !r.Check {
-		s.doubted = true
-		r.report.warn("database %s is a standby, which may lack the latest IDs. Connect to the primary",
-			pgsql.Printable(name))
-		if !s.isSeqd {
-			return r.awaitReplay(ctx, s.conn)
-		}
-	}
-
-	return nil
+// doubt warns that the queries may miss IDs in the database. The text continues a sentence that starts with its name.
+func (s *source) doubt(format string, args ...any) {
+	s.doubted = true
+	s.run.report.warn("database %s %s", s.name, fmt.Sprintf(format, args...))
 }
 
 // shape describes the result that a job expects from its queries: some columns of text, and then a number.
@@ -96,14 +69,12 @@ type shape struct {
 }
 
 var (
-	textTypes   = []string{"text", "varchar", "name"}
-	numberTypes = []string{"int2", "int4", "int8", "numeric"}
 	// selectList matches the start of a query, or of a branch of a UNION, up to its first FROM.
 	selectList = regexp.MustCompile(`(?is)(^|\bunion\b).*?\bfrom\b`)
 	aggregate  = regexp.MustCompile(`(?i)\b(max|min)\s*\(`)
 )
 
-// describe checks that the queries return the shape, without running them. It returns what PostgreSQL shows about the
+// describe checks that the queries return the shape, without running them. It returns what the databases show about the
 // last column of their results.
 func (r *run) describe(ctx context.Context, result *Result, queries []query, want shape) (*evidence, error) {
 	e := &evidence{
@@ -112,67 +83,64 @@ func (r *run) describe(ctx context.Context, result *Result, queries []query, wan
 		queries:    queries,
 		width:      len(want.columns),
 		footprints: map[string]*footprint{},
-		positions:  map[*pginspect.Sequence]int64{},
+		positions:  map[string]int64{},
 	}
 
 	for _, q := range queries {
-		conn, err := r.source(ctx, q.database)
+		s, err := r.source(ctx, q.database)
 		if err != nil {
 			return nil, err
 		}
 
 		result.databases = append(result.databases, q.database)
 
-		columns, err := conn.Describe(ctx, q.sql)
+		columns, err := s.describe(ctx, q.sql)
 		if err != nil {
 			return nil, q.wrap(err)
 		}
-		if err := want.check(q.sql, columns); err != nil {
+		if err := want.check(r.dialect(q), q.sql, columns); err != nil {
 			return nil, q.wrap(err)
 		}
-
-		e.add(ctx, q, columns)
+		if err := e.add(ctx, q, columns); err != nil {
+			return nil, err
+		}
 	}
 
 	return e, nil
 }
 
-// textAdvice explains why a cast of the aggregate is no remedy for a column of text.
-const textAdvice = "max() and min() compare text by its characters, so '999' is after '1000'. Remove the aggregate, and add ::bigint to the column"
-
 // check returns an error unless a query, whose result has the given columns, fits the shape.
-func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
+func (s shape) check(d *dialect, sql pgsql.Text, columns []resultColumn) error {
 	if len(columns) != len(s.columns) {
 		return fmt.Errorf("the query returns %s, but this entry needs %d: %s",
 			phrase.GroupedCount(int64(len(columns)), "column"), len(s.columns), strings.Join(s.columns, ", "))
 	}
 
 	for i, c := range columns {
-		types := textTypes
-		cast := "text"
-		if i == len(columns)-1 {
-			types = numberTypes
-			cast = "bigint"
+		fits, wanted, cast := c.isText, "text", d.toText
+		isLast := i == len(columns)-1
+		if isLast {
+			fits, wanted, cast = c.isNumber, "bigint", d.toNumber
 		}
-		if slices.Contains(types, c.Type) {
+		if fits {
 			continue
 		}
 
-		advice := "Check the order of the columns, or add ::" + cast
-		if cast == "bigint" && aggregate.MatchString(sql.String()) {
-			advice = textAdvice
+		advice := "Check the order of the columns, or " + cast
+		if isLast && aggregate.MatchString(sql.String()) {
+			advice = d.textAdvice()
 		}
 
 		return fmt.Errorf("column %d (%s) is the %s, and must have the type %s. %s",
-			i+1, pgsql.Identifier(c.Name), s.columns[i], cast, advice)
+			i+1, d.quote(c.name), s.columns[i], wanted, advice)
 	}
 
 	return s.checkAggregates(sql, columns)
 }
 
 // checkAggregates returns an error if a query computes its number with one of the useless aggregates.
-func (s shape) checkAggregates(sql pgsql.Text, columns []pgclient.Column) error {
-	used := []string{columns[len(columns)-1].Name} // A column is named after its aggregate, unless it has an alias.
+func (s shape) checkAggregates(sql pgsql.Text, columns []resultColumn) error {
+	used := []string{columns[len(columns)-1].name} // A column is named after its aggregate, unless it has an alias.
 	for _, list := range selectList.FindAllString(sql.String(), -1) {
 		if calls := aggregate.FindAllStringSubmatch(list, -1); calls != nil {
 			lastCall := calls[len(calls)-1]
@@ -201,37 +169,39 @@ func (q query) wrap(err error) error {
 		text += ". Connect as a role that has BYPASSRLS"
 	}
 
-	return fmt.Errorf("line %d, database %s: %s", q.line, pgsql.Printable(q.database), text)
+	text = fmt.Sprintf("line %d, database %s: %s", q.line, pgsql.Printable(q.database), text)
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		return &refusal{refused.status, text}
+	}
+
+	return errors.New(text)
 }
 
 // eachNumber runs sql, which is derived from q and returns one bigint column, and calls visit for each value except
 // NULL.
 func (r *run) eachNumber(ctx context.Context, q query, sql pgsql.Text, visit func(int64) error) error {
-	conn, err := r.source(ctx, q.database)
+	s, err := r.source(ctx, q.database)
 	if err != nil {
 		return err
 	}
 
-	stream, err := conn.Stream(ctx, sql)
+	result, err := s.stream(ctx, sql)
 	if err != nil {
 		return q.wrap(err)
 	}
-	defer stream.Close()
+	defer result.close()
 
+	var current resultRow
 	for {
-		values, err := stream.Next()
-		switch {
+		switch found, err := result.next(&current); {
 		case err != nil:
 			return q.wrap(err)
-		case values == nil:
+		case !found:
 			return nil
-		case values[0] != nil:
-			if err := visit(bigint(values[0])); err != nil {
+		case current.hasNumber:
+			if err := visit(current.number); err != nil {
 				return err
 			}
 		}
 	}
 }
-
-// bigint decodes a value in binary format.
-func bigint(value []byte) int64 { return int64(binary.BigEndian.Uint64(value)) }

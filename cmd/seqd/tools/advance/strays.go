@@ -195,8 +195,8 @@ func (e *evidence) checkMove(
 	}
 
 	for _, q := range queries {
-		sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (SELECT DISTINCT v FROM (%s) q (v) WHERE %s) q",
-			q.sql, condition)
+		d := e.run.dialect(q)
+		sql := d.selectAll(pgsql.Format("(SELECT DISTINCT v FROM %s WHERE %s) q", d.numbers(q.sql), condition))
 		err := e.run.eachNumber(ctx, q, sql, func(id int64) error {
 			m.add(id)
 			return nil
@@ -219,9 +219,9 @@ func (e *evidence) checkMove(
 
 // storable limits the range of a sequence to the type of the stored IDs.
 func (e *evidence) storable(p sequence.Params) sequence.Params {
-	if lowest, highest := e.widest.Bounds(); lowest <= p.Start && p.Start <= highest {
-		p.Min = max(p.Min, lowest)
-		p.Max = min(p.Max, highest)
+	if len(e.queries) > 0 && e.widest.fits(p.Start) {
+		p.Min = max(p.Min, e.widest.lowest)
+		p.Max = min(p.Max, e.widest.highest)
 	}
 	return p
 }
@@ -233,7 +233,7 @@ func (e *evidence) unaggregated(queries []query) []query {
 		if c.isNumber && aggregate.MatchString(c.query.sql.String()) {
 			q := c.query
 			q.optional = true // The role may be able to read only a view of the table.
-			q.sql = pgsql.Format("SELECT %s FROM ONLY %s", pgsql.Identifier(c.column), c.tableSQL())
+			q.sql = c.selectAll()
 			all = append(all, q)
 		}
 	}

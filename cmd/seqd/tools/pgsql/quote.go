@@ -52,6 +52,9 @@ func identifier(name string) string {
 		func(b byte) string { return fmt.Sprintf(`\%04x`, byteEscapes+int(b)) }) + `"`
 }
 
+// Backquoted quotes name for MySQL, which has no escapes in identifiers. Pass the result through Printable to show it.
+func Backquoted(name string) Text { return Text("`" + strings.ReplaceAll(name, "`", "``") + "`") }
+
 // Literal returns text as an SQL string literal. Like Identifier, it escapes unprintable characters.
 func Literal(text string) Text { return Text(literal(text)) }
 

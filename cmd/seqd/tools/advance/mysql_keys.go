@@ -1,0 +1,138 @@
+package advance
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"seqd/cmd/seqd/tools/mysqlclient"
+	"seqd/cmd/seqd/tools/pgsql"
+)
+
+// MySQL's usual collations ignore case, accents and trailing spaces, so its unique index treats 'Acme' and 'acme' as
+// one key. seqd would give each spelling its own counter, and they would return the same numbers.
+
+// collation is that of a column of a query.
+type collation struct{ charset, name string }
+
+func (c collation) isBinary() bool { return c.charset == "binary" }
+
+// checkKeys tests the keys of all queries under the collations of each, because two spellings can be in two tables.
+func (m *mysql) checkKeys(ctx context.Context, k keyedQueries) error {
+	if k.keyColumns == 0 {
+		return nil
+	}
+
+	var checked [][]collation
+	for _, q := range k.queries {
+		collations, err := m.collations(ctx, k, q)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(checked, func(c []collation) bool { return slices.Equal(c, collations) }) {
+			continue
+		}
+
+		checked = append(checked, collations)
+		if err := m.checkSpellings(ctx, k, collations); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// collations returns those of a query's key columns.
+func (m *mysql) collations(ctx context.Context, k keyedQueries, q query) (all []collation, err error) {
+	for _, name := range keyNames(k.keyColumns) {
+		found, err := m.conn.Row(ctx, pgsql.Format(
+			"SELECT CHARSET(MAX(%s)) AS c, COLLATION(MAX(%[1]s)) AS n FROM (SELECT %[1]s FROM %[2]s LIMIT 0) e",
+			name, k.from(mysqlDialect, q)))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, collation{found["c"], found["n"]})
+	}
+
+	return all, nil
+}
+
+// checkSpellings returns a refusal if a key is not text, or if the collations treat two keys as one.
+func (m *mysql) checkSpellings(ctx context.Context, k keyedQueries, collations []collation) error {
+	result, err := m.conn.Stream(ctx, spellingsSQL(k, collations))
+	if err != nil {
+		return err
+	}
+	defer result.Close()
+
+	for {
+		values, err := result.Next()
+		if values == nil {
+			return err
+		}
+
+		first, _ := values[0].([]byte)
+		last, _ := values[1].([]byte)
+		if err := checkText("key", first, k.keyColumns); err != nil {
+			return err
+		}
+		if bytes.Equal(first, last) {
+			continue
+		}
+
+		var names []string
+		for _, c := range collations {
+			names = append(names, c.name)
+		}
+
+		return refuse("the keys %s and %s are one key under the collation %s, but seqd compares bytes, and would return the same numbers for both. "+
+			"Make the application pass one spelling, and return that in the queries, as with LOWER(TRIM(…)). "+
+			"If they are different keys, apply CAST(CONVERT(… USING utf8mb4) AS BINARY) in each query",
+			quoteKey(string(first)), quoteKey(string(last)), strings.Join(slices.Compact(names), ", "))
+	}
+}
+
+// spellingsSQL returns a query for the first and the last spelling of each key.
+func spellingsSQL(k keyedQueries, collations []collation) pgsql.Text {
+	d := mysqlDialect
+	names := keyNames(k.keyColumns)
+
+	var columns, groups, branches []pgsql.Text
+	for i, c := range collations {
+		columns = append(columns, pgsql.Format(d.bytes, names[i])+" AS "+names[i])
+		if c.isBinary() {
+			groups = append(groups, names[i])
+			continue
+		}
+
+		// A key of another table can have characters that the character set lacks. It forms a group of its own.
+		converted := pgsql.Format("CONVERT(CONVERT(%s USING utf8mb4) USING %s)", names[i], d.quote(c.charset))
+		groups = append(groups, converted+" COLLATE "+d.quote(c.name),
+			pgsql.Format("IF(CAST(CONVERT(%s USING utf8mb4) AS BINARY) = %s, NULL, %[2]s)", converted, names[i]))
+	}
+
+	for _, q := range k.queries {
+		branches = append(branches, pgsql.Format("SELECT DISTINCT %s FROM %s", pgsql.Join(columns, ", "), k.from(d, q)))
+	}
+
+	return pgsql.Format("SELECT MIN(%s), MAX(%[1]s) FROM (%[2]s) u GROUP BY %[3]s",
+		d.joinBytes(names), pgsql.Join(branches, " UNION ALL "), pgsql.Join(groups, ", "))
+}
+
+func checkRequestID(id []byte) error { return checkText("request ID", id, 1) }
+
+// checkText returns a refusal unless a value is text that the server sorts correctly. NUL bytes separate its columns.
+func checkText(what string, value []byte, columns int) error {
+	switch {
+	case !utf8.Valid(value) || bytes.Count(value, []byte{0}) >= columns:
+		return refuse("the %s %.40q is not text. Convert it to the form that the application passes to seqd, as with LOWER(HEX(…))",
+			what, value)
+	case len(value) > mysqlclient.MaxSortedBytes:
+		return refuse("the %s %s has more than %d bytes. Check the order of the columns",
+			what, quoteKey(string(value)), mysqlclient.MaxSortedBytes)
+	}
+
+	return nil
+}
