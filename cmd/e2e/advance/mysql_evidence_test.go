@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -61,6 +62,40 @@ func TestMySQLAutoIncrement(t *testing.T) {
 		m.run(advance.Options{}, mysqlPlain, warned, "AUTO_INCREMENT at 70")
 	})
 
+	t.Run("exhausted", func(t *testing.T) { // MySQL reports the last ID instead of the next.
+		m := newMySQLShop(t, s, plainSequence,
+			"CREATE TABLE t (id tinyint AUTO_INCREMENT KEY); INSERT INTO t VALUES (120), (127); DELETE FROM t WHERE id = 127")
+		m.run(advance.Options{MaxGap: new(uint64(200))}, mysqlPlain, warned, "AUTO_INCREMENT at 127", "128, does not fit")
+	})
+
+	// The application stores IDs from seqd while the check runs, and the column's AUTO_INCREMENT follows them.
+	t.Run("follows seqd", func(t *testing.T) {
+		m := newMySQLShop(t, s, plainSequence+"; SELECT setval('s', 50)", deletedOrders)
+		stop := make(chan struct{})
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			for {
+				select {
+				case <-stop:
+					return
+				default:
+					_ = m.db.TryExec(fmt.Sprintf("INSERT INTO t VALUES (%d, 0)", m.ids.Number("SELECT nextval('s')")))
+				}
+			}
+		})
+
+		var out string
+		for range 5 {
+			out += m.run(advance.Options{Check: true}, mysqlPlain, warned, "inserts can still take IDs")
+		}
+		close(stop)
+		writer.Wait()
+
+		if strings.Contains(out, "deleted rows") {
+			t.Errorf("a check has mistaken seqd's IDs for deleted ones:\n%s", out)
+		}
+	})
+
 	t.Run("removal", func(t *testing.T) {
 		m := newMySQLShop(t, s, plainSequence, deletedOrders+"; CREATE TABLE items (id int, FOREIGN KEY (id) REFERENCES t (id))")
 		entry := mysqlEntry("none", "[SELECT id FROM t, {query: SELECT id FROM v, table: t}]")
@@ -86,7 +121,7 @@ func TestMySQLAutoIncrement(t *testing.T) {
 		m.run(advance.Options{DryRun: true}, entry, warned, "lacks the privilege SELECT", "in doubt")
 
 		m.db.Exec("GRANT SELECT (number) ON t TO watcher")
-		m.followHints(m.run(advance.Options{}, entry, doubted, "cannot see the AUTO_INCREMENT",
+		m.followHints(m.run(advance.Options{}, entry, doubted, "lacks the privilege SELECT",
 			"lacks the privilege PROCESS", "lacks the privilege "+monitor(s)))
 		m.run(advance.Options{}, entry, warned, passed)
 	})

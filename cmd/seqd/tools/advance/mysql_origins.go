@@ -138,8 +138,10 @@ func (m *mysql) addNamed(ctx context.Context, e *evidence, q query, name tableNa
 	if c := t.autoIncrementColumn(); c != nil {
 		return m.addColumn(ctx, e, q, t, c["Field"])
 	}
-	if t.status["next_id"] != "" {
-		return m.hidden(t)
+	if t.status["next_id"] != "" { // Either the column is hidden, or MySQL has kept the figure after its removal.
+		if _, err := m.describe(ctx, "SELECT * FROM "+t.sql()); err != nil {
+			return m.conn.Needs(err, "SELECT", t.sql())
+		}
 	}
 
 	m.checkEngine(e, t)
@@ -214,17 +216,13 @@ func (m *mysql) readTable(ctx context.Context, name tableName) (t *mysqlTableInf
 		return nil, err
 	}
 	if len(found) != 1 {
-		return nil, m.hidden(t)
+		return nil, fmt.Errorf("information_schema does not show the table %s. %s",
+			t.sql(), m.conn.HowToGrant("SELECT", t.sql()))
 	}
 
 	t.status = found[0]
 	t.tableName = tableName{t.status["owner"], t.status["name"]}
 	return t, nil
-}
-
-// hidden returns the error for a table about which information_schema omits something, as it does without a privilege.
-func (m *mysql) hidden(t *mysqlTableInfo) error {
-	return fmt.Errorf("the account cannot see the AUTO_INCREMENT of %s. %s", t.sql(), m.conn.HowToGrant("SELECT", t.sql()))
 }
 
 func (m *mysql) generators(ctx context.Context, _ *evidence, c *column, isNew func(string) bool) ([]*generator, error) {

@@ -27,9 +27,9 @@ var sessionSettings = []pgsql.Text{
 	"SET NAMES utf8mb4 COLLATE utf8mb4_bin",
 	"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY",
 	pgsql.Format(`SET SESSION autocommit = 1, completion_type = 0, lock_wait_timeout = 60,
-  sql_select_limit = 18446744073709551615, sql_big_selects = 1, sql_auto_is_null = 0, max_error_count = 1024,
+  sql_select_limit = 18446744073709551615, sql_big_selects = 1, sql_auto_is_null = 0,
   net_write_timeout = %d, wait_timeout = %[1]d,
-  max_sort_length = %d, sort_buffer_size = GREATEST(@@sort_buffer_size, 8388608)`,
+  max_sort_length = %d, sort_buffer_size = 8388608`,
 		patienceSeconds, MaxSortedBytes+sortOverhead),
 }
 
