@@ -17,8 +17,9 @@ var (
 	ErrMySQLServer = errors.New("the server is MySQL or MariaDB, but this connection needs PostgreSQL or seqd")
 )
 
-// mysqlScheme also matches the schemes of frameworks, such as mysql2, mysql+pymysql and jdbc:mysql.
-var mysqlScheme = regexp.MustCompile(`(?i)^\s*(jdbc:)?(mysql|mariadb)[\w+]*:/`)
+// mysqlScheme also matches the schemes of frameworks, such as mysql2, mysql+pymysql and jdbc:mysql, and the
+// addresses of the Go driver.
+var mysqlScheme = regexp.MustCompile(`(?i)^\s*((jdbc:)?(mysql|mariadb)[\w+]*:/|[^\s=/]*@(tcp|unix)\()`)
 
 // IsMySQLURL reports whether text is meant as a URL for MySQL or MariaDB.
 func IsMySQLURL(text string) bool { return mysqlScheme.MatchString(text) }

@@ -308,6 +308,18 @@ func testMySQLCollations(t *testing.T, shop shopMaker) {
 		})
 	}
 
+	// Only a collation of a database that has the key says anything about it.
+	t.Run("two databases", func(t *testing.T) {
+		m := shop(t, keyedSequence, tableOf("int", anyCase, "(5, 'Émile', '')"))
+		pg := tableWith(t, "(7, 'Émile'), (1, 'Bolt'), (1, 'bolt'), (1, "+oddKey+")")
+		m.others = "b: " + pg.DSN()
+		m.run(advance.Options{DryRun: true}, counterEntry, clean, "4 keys")
+
+		pg.Exec("INSERT INTO t SELECT 1, 'a' || n || repeat('x', 240) FROM generate_series(1, 5000) n; " + // two queries
+			"INSERT INTO t VALUES (9, 'émile')")
+		m.run(advance.Options{}, counterEntry, failed, `the keys "Émile" and "émile"`)
+	})
+
 	t.Run("one spelling", func(t *testing.T) {
 		m := shop(t, keyedSequence+"; CREATE TABLE c (r text, k text, n int)", tableOf("int", anyCase, "(5, 'Acme', 'r'), (9, 'acme ', 'r')"))
 		m.run(advance.Options{}, "rows: {c.n: {key: [r, k], queries: {a: 'SELECT r, k, id FROM t'}}}", failed,

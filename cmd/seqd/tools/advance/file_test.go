@@ -89,6 +89,7 @@ var invalidFiles = map[string]string{
 
 	"seqd: mysql://u:secret@db/ids":                "line 1: invalid connection string: the URL is for MySQL",
 	head + "  m: mysql://u:secret/x@db/shop":       "line 5: invalid MySQL URL",
+	head + "  m: u:secret@tcp(db:3306)/shop":       "line 5: invalid MySQL URL",
 	head + "  m: jdbc:mysql://db/?password=secret": "line 5: invalid MySQL URL",
 
 	head + "sequences: {s: {keys: none, queries: {a: {query: SELECT 1, table: t}}}}":                        `"table" is only for MySQL`,

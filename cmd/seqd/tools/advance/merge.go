@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
@@ -181,14 +182,28 @@ func (k keyedQueries) perDatabase() (parts []keyedQueries) {
 
 // checkKeys returns a refusal if comparing the keys as bytes would split one of them.
 func (r *run) checkKeys(ctx context.Context, k keyedQueries) error {
-	for _, part := range k.perDatabase() {
+	parts := k.perDatabase()
+
+	var readErr error // It names its query already.
+	all := sync.OnceValues(func() (*changes, error) {
+		records := &changes{spool: &r.spool}
+		if len(parts) > 1 {
+			readErr = r.eachBatch(ctx, k, func(batch []record) error {
+				records.pending = batch
+				return records.flush()
+			})
+		}
+		return records, readErr
+	})
+
+	for _, part := range parts {
 		q := part.queries[0]
 		s, err := r.source(ctx, q.database)
 		if err != nil {
 			return err
 		}
-		if err := s.checkKeys(ctx, part); err != nil {
-			return q.wrap(err)
+		if err := s.checkKeys(ctx, part, all); err != nil {
+			return cmp.Or(readErr, q.wrap(err))
 		}
 	}
 

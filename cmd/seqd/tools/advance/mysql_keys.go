@@ -3,6 +3,7 @@ package advance
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -20,7 +21,7 @@ type collation struct{ charset, name string }
 func (c collation) isBinary() bool { return c.charset == "binary" }
 
 // checkKeys tests the keys of all queries under the collations of each, because two spellings can be in two tables.
-func (m *mysql) checkKeys(ctx context.Context, k keyedQueries) error {
+func (m *mysql) checkKeys(ctx context.Context, k keyedQueries, all func() (*changes, error)) error {
 	if k.keyColumns == 0 {
 		return nil
 	}
@@ -36,12 +37,63 @@ func (m *mysql) checkKeys(ctx context.Context, k keyedQueries) error {
 		}
 
 		checked = append(checked, collations)
-		if err := m.checkSpellings(ctx, k, collations); err != nil {
+		if err := m.checkSpellings(ctx, k, collations, nil); err != nil {
+			return err
+		}
+		if err := m.checkOtherDatabases(ctx, k, collations, all); err != nil {
 			return err
 		}
 	}
 
 	return nil
+}
+
+// maxForeignBytes limits the keys in one query, which must fit in max_allowed_packet. Each query scans the tables.
+const maxForeignBytes = 2 << 20
+
+// checkOtherDatabases sends the keys of all databases to the server, which alone knows its collations.
+func (m *mysql) checkOtherDatabases(
+	ctx context.Context, k keyedQueries, collations []collation, all func() (*changes, error),
+) error {
+	if !slices.ContainsFunc(collations, func(c collation) bool { return !c.isBinary() }) {
+		return nil
+	}
+
+	records, err := all()
+	if err != nil {
+		return err
+	}
+
+	var keys []string
+	var size int
+	err = records.each(func(batch []record) error {
+		for _, r := range batch {
+			if size > maxForeignBytes {
+				if err := m.checkSpellings(ctx, k, collations, keys); err != nil {
+					return err
+				}
+				keys, size = keys[:0], 0
+			}
+
+			keys = append(keys, hexArray(r.Key))
+			size += len(keys[len(keys)-1])
+		}
+		return nil
+	})
+	if err != nil || keys == nil {
+		return err
+	}
+
+	return m.checkSpellings(ctx, k, collations, keys)
+}
+
+// hexArray returns the columns of a key as a JSON array of hexadecimal strings, which needs no escapes in SQL.
+func hexArray(key string) string {
+	columns := strings.Split(key, "\x00")
+	for i, column := range columns {
+		columns[i] = hex.EncodeToString([]byte(column))
+	}
+	return `["` + strings.Join(columns, `","`) + `"]`
 }
 
 // collations returns those of a query's key columns.
@@ -59,9 +111,10 @@ func (m *mysql) collations(ctx context.Context, k keyedQueries, q query) (all []
 	return all, nil
 }
 
-// checkSpellings returns a refusal if a key is not text, or if the collations treat two keys as one.
-func (m *mysql) checkSpellings(ctx context.Context, k keyedQueries, collations []collation) error {
-	result, err := m.conn.Stream(ctx, spellingsSQL(k, collations))
+// checkSpellings returns a refusal if a key is not text, or if the collations treat two keys as one. It also
+// compares the keys with the foreign ones, which are results of hexArray.
+func (m *mysql) checkSpellings(ctx context.Context, k keyedQueries, collations []collation, foreign []string) error {
+	result, err := m.conn.Stream(ctx, spellingsSQL(k, collations, foreign))
 	if err != nil {
 		return err
 	}
@@ -89,19 +142,21 @@ func (m *mysql) checkSpellings(ctx context.Context, k keyedQueries, collations [
 
 		return refuse("the keys %s and %s are one key under the collation %s, but seqd compares bytes, and would return the same numbers for both. "+
 			"Make the application pass one spelling, and return that in the queries, as with LOWER(TRIM(…)). "+
-			"If they are different keys, apply CAST(CONVERT(… USING utf8mb4) AS BINARY) in each query",
+			"If they are different keys, apply CAST(CONVERT(… USING utf8mb4) AS BINARY) in each query for MySQL",
 			quoteKey(string(first)), quoteKey(string(last)), strings.Join(slices.Compact(names), ", "))
 	}
 }
 
-// spellingsSQL returns a query for the first and the last spelling of each key.
-func spellingsSQL(k keyedQueries, collations []collation) pgsql.Text {
+// spellingsSQL returns a query for the first and the last spelling of each key that the database has.
+func spellingsSQL(k keyedQueries, collations []collation, foreign []string) pgsql.Text {
 	d := mysqlDialect
 	names := keyNames(k.keyColumns)
 
-	var columns, groups, branches []pgsql.Text
+	var columns, decoded, paths, groups, branches []pgsql.Text
 	for i, c := range collations {
 		columns = append(columns, pgsql.Format(d.bytes, names[i])+" AS "+names[i])
+		decoded = append(decoded, pgsql.Format(d.fromHex, names[i]))
+		paths = append(paths, pgsql.Format("%s VARCHAR(%d) CHARSET ascii PATH '$[%d]'", names[i], 2*mysqlclient.MaxSortedBytes, i))
 		if c.isBinary() {
 			groups = append(groups, names[i])
 			continue
@@ -114,10 +169,15 @@ func spellingsSQL(k keyedQueries, collations []collation) pgsql.Text {
 	}
 
 	for _, q := range k.queries {
-		branches = append(branches, pgsql.Format("SELECT DISTINCT %s FROM %s", pgsql.Join(columns, ", "), k.from(d, q)))
+		branches = append(branches,
+			pgsql.Format("SELECT DISTINCT %s, 1 AS is_own FROM %s", pgsql.Join(columns, ", "), k.from(d, q)))
+	}
+	if foreign != nil {
+		branches = append(branches, pgsql.Format("SELECT %s, 0 FROM JSON_TABLE(%s, '$[*]' COLUMNS (%s)) j",
+			pgsql.Join(decoded, ", "), "["+strings.Join(foreign, ",")+"]", pgsql.Join(paths, ", ")))
 	}
 
-	return pgsql.Format("SELECT MIN(%s), MAX(%[1]s) FROM (%[2]s) u GROUP BY %[3]s",
+	return pgsql.Format("SELECT MIN(%s), MAX(%[1]s) FROM (%[2]s) u GROUP BY %[3]s HAVING MAX(is_own) = 1",
 		d.joinBytes(names), pgsql.Join(branches, " UNION ALL "), pgsql.Join(groups, ", "))
 }
 

@@ -165,7 +165,9 @@ func (p postgresRows) next(r *resultRow) (bool, error) {
 }
 
 // checkKeys has nothing to do, because PostgreSQL's collations compare bytes unless they are declared otherwise.
-func (p *postgres) checkKeys(context.Context, keyedQueries) error { return nil }
+func (p *postgres) checkKeys(context.Context, keyedQueries, func() (*changes, error)) error {
+	return nil
+}
 
 // writers uses pg_locks. Unlike pg_stat_activity, it shows the transactions to every role.
 func (p *postgres) writers(ctx context.Context, _ time.Time) (all []writer, err error) {

@@ -20,8 +20,8 @@ type store interface {
 	// stream runs a query whose last column is a number. Any columns before it are a key and a request ID, as bytes.
 	stream(context.Context, pgsql.Text) (rows, error)
 	// checkKeys returns a refusal if the database has keys that seqd would not tell apart in the same way. All queries
-	// of k are for this database.
-	checkKeys(context.Context, keyedQueries) error
+	// of k are for this database. The function returns the records of all databases, or none if there is no other.
+	checkKeys(ctx context.Context, k keyedQueries, all func() (*changes, error)) error
 
 	// trace adds the columns from which a query takes its IDs to the evidence.
 	trace(ctx context.Context, e *evidence, q query, result []resultColumn) error
