@@ -29,7 +29,8 @@ func TestMoveFromMySQL(t *testing.T) {
 	_, err = netlab.NewAuthority(dir) // ca.pem is now another CA's.
 	must.OK(t, err)
 
-	s := mysqlserver.ForTest(t, "--ssl-cert="+filepath.Join(dir, "server.pem"), "--ssl-key="+filepath.Join(dir, "server.key"))
+	s := mysqlserver.ForTest(t, "--ssl-cert="+filepath.Join(dir, "server.pem"),
+		"--ssl-key="+filepath.Join(dir, "server.key"))
 	m := newMySQLShop(t, s, "CREATE SEQUENCE orders", "DROP USER watcher")
 	address := fmt.Sprint("127.0.0.1:", s.Port)
 
@@ -45,7 +46,8 @@ func TestMoveFromMySQL(t *testing.T) {
 
 	head, _, _ := strings.Cut(file, "sequences:")
 	c.save("named.yaml", head+manual.Code(t, advancePage, "MySQL and MariaDB")[0])
-	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", filepath.Join(dir, "named.yaml"), "--dry-run"), "would be at 500")
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", filepath.Join(dir, "named.yaml"), "--dry-run"),
+		"would be at 500")
 
 	shown := transcript.FindStringSubmatch(manual.Section(t, page, heading))
 	must.OK(t, manual.CheckOutput(shown[1], shown[2], c.run(c.localize(shown[1])+" 2>progress")))
@@ -79,7 +81,8 @@ func TestMoveFromMySQL(t *testing.T) {
 		if problem == "" {
 			outcome = clean
 		}
-		if out := m.run(advance.Options{Check: true, Dir: dir}, entry, outcome, problem); strings.Contains(out, "hunter2") {
+		if out := m.run(advance.Options{Check: true, Dir: dir}, entry, outcome, problem); strings.Contains(out,
+			"hunter2") {
 			t.Errorf("the output has the password:\n%s", out)
 		}
 	}
@@ -89,19 +92,23 @@ func TestMoveFromMySQL(t *testing.T) {
 
 func testToolsNeedPostgres(t *testing.T, c *company, s *mysqlserver.Server) {
 	keywords := fmt.Sprintf("host=127.0.0.1 port=%d user=root password=hunter2", s.Port)
-	for _, dsn := range []string{keywords, keywords + " sslmode=require", fmt.Sprintf("mysql://root:hunter2@127.0.0.1:%d/shop", s.Port)} {
+	for _, dsn := range []string{keywords, keywords + " sslmode=require",
+		fmt.Sprintf("mysql://root:hunter2@127.0.0.1:%d/shop", s.Port)} {
 		c.save("wrong.yaml", "seqd: "+dsn+"\nsequences: {s: {keys: none, queries: none}}")
 		for _, command := range []string{
-			"doctor %q", "sync --from %q --to %[1]q", "return --shard 1/1 --to %q", "bench %q", "advance --draft %q", "advance wrong.yaml #%q",
+			"doctor %q", "sync --from %q --to %[1]q", "return --shard 1/1 --to %q", "bench %q", "advance --draft %q",
+			"advance wrong.yaml #%q",
 		} {
 			out := c.run("! seqd " + fmt.Sprintf(command, dsn))
-			if !strings.Contains(out, "MySQL or MariaDB, but this connection needs PostgreSQL") || strings.Contains(out, "hunter2") {
+			if !strings.Contains(out,
+				"MySQL or MariaDB, but this connection needs PostgreSQL") || strings.Contains(out, "hunter2") {
 				t.Errorf("seqd %s, with %s:\n%s", command, dsn, out)
 			}
 		}
 	}
 
-	c.save("wrong.yaml", fmt.Sprintf("seqd: %s\ndatabases: {a: %s}\nsequences: {orders: {keys: none, queries: {a: SELECT 1}}}",
-		c.ids.DSN(), keywords))
+	c.save("wrong.yaml",
+		fmt.Sprintf("seqd: %s\ndatabases: {a: %s}\nsequences: {orders: {keys: none, queries: {a: SELECT 1}}}",
+			c.ids.DSN(), keywords))
 	tooltest.WantLine(t, c.run("! seqd advance wrong.yaml"), "the server is MySQL or MariaDB", "mysql://USER@HOST")
 }

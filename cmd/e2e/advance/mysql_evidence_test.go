@@ -38,14 +38,17 @@ func TestMySQLAutoIncrement(t *testing.T) {
 		"view":           {"", "SELECT id FROM v", doubted, "it reads a view", "3"},
 		"one is unknown": {"", "[SELECT id FROM t, SELECT id + 1 FROM t]", doubted, "does not have the form", "51"},
 		"named":          {"", "{query: SELECT id FROM v, table: T}", warned, passed, "51"},
-		"several named":  {"; CREATE TABLE e (id int)", "{query: SELECT max(id) FROM t, table: [e, shop.t]}", warned, passed, "51"},
-		"named none":     {"", "{query: SELECT id FROM v, table: none}", clean, "last ID 2", "3"},
-		"named view":     {"", "{query: SELECT id FROM v, table: v}", failed, "is a view", "1"},
-		"misspelled":     {"", "{query: SELECT id FROM v, table: tt}", failed, `Correct the field "table"`, "1"},
+		"several named": {"; CREATE TABLE e (id int)", "{query: SELECT max(id) FROM t, table: [e, shop.t]}", warned,
+			passed, "51"},
+		"named none": {"", "{query: SELECT id FROM v, table: none}", clean, "last ID 2", "3"},
+		"named view": {"", "{query: SELECT id FROM v, table: v}", failed, "is a view", "1"},
+		"misspelled": {"", "{query: SELECT id FROM v, table: tt}", failed, `Correct the field "table"`, "1"},
 		"other engine": {"; GRANT SELECT ON performance_schema.* TO watcher",
 			"{query: SELECT 5, table: performance_schema.threads}", doubted, "has the engine", "6"},
-		"placeholder": {"; INSERT INTO t VALUES (1500000000, 0)", "SELECT id FROM t", failed, "follows a large gap", "1"},
-		"excluded placeholder": {"; INSERT INTO t VALUES (900000000, 0)", "{query: SELECT id FROM t WHERE id < 99, table: t}",
+		"placeholder": {"; INSERT INTO t VALUES (1500000000, 0)", "SELECT id FROM t", failed, "follows a large gap",
+			"1"},
+		"excluded placeholder": {"; INSERT INTO t VALUES (900000000, 0)",
+			"{query: SELECT id FROM t WHERE id < 99, table: t}",
 			doubted, "the queries exclude later IDs", "3"},
 		"beyond bigint": {"; ALTER TABLE t MODIFY id bigint unsigned AUTO_INCREMENT, AUTO_INCREMENT 9223372036854775809",
 			"SELECT id FROM t", failed, "is 9223372036854775809, which does not fit in bigint", "1"},
@@ -67,7 +70,8 @@ func TestMySQLAutoIncrement(t *testing.T) {
 	t.Run("exhausted", func(t *testing.T) { // MySQL reports the last ID instead of the next.
 		m := newMySQLShop(t, s, plainSequence,
 			"CREATE TABLE t (id tinyint AUTO_INCREMENT KEY); INSERT INTO t VALUES (120), (127); DELETE FROM t WHERE id = 127")
-		m.run(advance.Options{MaxGap: new(uint64(200))}, mysqlPlain, warned, "AUTO_INCREMENT at 127", "128, does not fit")
+		m.run(advance.Options{MaxGap: new(uint64(200))}, mysqlPlain, warned, "AUTO_INCREMENT at 127",
+			"128, does not fit")
 	})
 
 	// The application stores IDs from seqd while the check runs, and the column's AUTO_INCREMENT follows them.
@@ -99,7 +103,8 @@ func TestMySQLAutoIncrement(t *testing.T) {
 	})
 
 	t.Run("removal", func(t *testing.T) {
-		m := newMySQLShop(t, s, plainSequence, deletedOrders+"; CREATE TABLE items (id int, FOREIGN KEY (id) REFERENCES t (id))")
+		m := newMySQLShop(t, s, plainSequence,
+			deletedOrders+"; CREATE TABLE items (id int, FOREIGN KEY (id) REFERENCES t (id))")
 		entry := mysqlEntry("none", "[SELECT id FROM t, {query: SELECT id FROM v, table: t}]")
 		m.followHints(m.run(advance.Options{}, entry, warned, "inserts can still take IDs"))
 		m.run(advance.Options{}, entry, clean)
@@ -113,12 +118,14 @@ func TestMySQLAutoIncrement(t *testing.T) {
 	t.Run("shared by keys", func(t *testing.T) {
 		m := newMySQLShop(t, s, keyedSequence, deletedOrders)
 		m.run(advance.Options{DryRun: true}, mysqlEntry("counters", `"SELECT 'k', id FROM v"`), warned, "in doubt")
-		m.run(advance.Options{}, mysqlEntry("counters", `"SELECT 'k', id FROM t"`), warned, "1 key, AUTO_INCREMENT at 50")
+		m.run(advance.Options{}, mysqlEntry("counters", `"SELECT 'k', id FROM t"`), warned,
+			"1 key, AUTO_INCREMENT at 50")
 		m.want("nextval('s', 'k')", "51")
 	})
 
 	t.Run("privileges", func(t *testing.T) {
-		m := newMySQLShop(t, s, plainSequence, deletedOrders+"; DROP USER watcher; CREATE USER watcher; GRANT SELECT ON v TO watcher")
+		m := newMySQLShop(t, s, plainSequence,
+			deletedOrders+"; DROP USER watcher; CREATE USER watcher; GRANT SELECT ON v TO watcher")
 		entry := mysqlEntry("none", "{query: SELECT id FROM v, table: t}")
 		m.run(advance.Options{DryRun: true}, entry, warned, "lacks the privilege SELECT", "in doubt")
 
@@ -130,8 +137,9 @@ func TestMySQLAutoIncrement(t *testing.T) {
 
 	if s.IsMariaDB {
 		t.Run("sequence", func(t *testing.T) {
-			m := newMySQLShop(t, s, plainSequence, "CREATE SEQUENCE q CACHE 10; CREATE TABLE t (id int DEFAULT (NEXT VALUE FOR q)); "+
-				"INSERT INTO t VALUES ()")
+			m := newMySQLShop(t, s, plainSequence,
+				"CREATE SEQUENCE q CACHE 10; CREATE TABLE t (id int DEFAULT (NEXT VALUE FOR q)); "+
+					"INSERT INTO t VALUES ()")
 			m.run(advance.Options{}, mysqlPlain, doubted, "SELECT next_not_cached_value - 1 FROM")
 			m.run(advance.Options{}, mysqlEntry("none", "[{query: SELECT id FROM t, table: none}, "+
 				"{query: SELECT next_not_cached_value - 1 FROM q, table: none}]"), clean, "at 10")

@@ -152,7 +152,8 @@ func TestMySQLReading(t *testing.T) {
 	s.Connect(t, "").Exec("SET GLOBAL sql_select_limit = 1, max_sort_length = 64, max_join_size = 1, autocommit = 0, " +
 		"net_write_timeout = 1, sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,ONLY_FULL_GROUP_BY,STRICT_ALL_TABLES'")
 	shop := func(t *testing.T, inSeqd, inMySQL string) *mysqlShop {
-		return newMySQLShop(t, s, inSeqd, "SET autocommit = 1, sql_big_selects = 1, sql_select_limit = 1000000; "+inMySQL)
+		return newMySQLShop(t, s, inSeqd,
+			"SET autocommit = 1, sql_big_selects = 1, sql_select_limit = 1000000; "+inMySQL)
 	}
 
 	t.Run("kinds", func(t *testing.T) { testMySQLKinds(t, shop) })
@@ -169,8 +170,9 @@ func testMySQLKinds(t *testing.T, shop shopMaker) {
 	for name, c := range map[string]struct{ seqd, mysql, entry, calls, want string }{
 		"plain": {plainSequence, tableOf("bigint", "text", "(5, '', ''), (NULL, '', ''), (9, '', '')"),
 			mysqlPlain, "nextval('s')", "10"},
-		"zerofill": {plainSequence, tableOf("int(8) zerofill", "text", "(19, '', '')"), mysqlPlain, "nextval('s')", "20"},
-		"decimal":  {plainSequence, tableOf("decimal(30, 2)", "text", "(7, '', '')"), mysqlPlain, "nextval('s')", "8"},
+		"zerofill": {plainSequence, tableOf("int(8) zerofill", "text", "(19, '', '')"), mysqlPlain, "nextval('s')",
+			"20"},
+		"decimal": {plainSequence, tableOf("decimal(30, 2)", "text", "(7, '', '')"), mysqlPlain, "nextval('s')", "8"},
 		"text": {plainSequence, tableOf("text", "text", "('999', '', ''), ('1000', '', '')"),
 			untraced("none", "SELECT CAST(id AS SIGNED) FROM t -- all"), "nextval('s')", "1001"},
 		"end of bigint": {"CREATE SEQUENCE s START 9223372036854775800",
@@ -178,9 +180,11 @@ func testMySQLKinds(t *testing.T, shop shopMaker) {
 			mysqlPlain, "nextval('s')", "9223372036854775807"},
 		"descending": {"CREATE SEQUENCE s INCREMENT -1", tableOf("int", "text", "(-5, '', ''), (3, '', '')"),
 			mysqlPlain, "nextval('s')", "-6"},
-		"interleaved": {"CREATE SEQUENCE s INCREMENT 2 START 5", tableOf("int unsigned", "text", "(1, '', ''), (7, '', '')"),
+		"interleaved": {"CREATE SEQUENCE s INCREMENT 2 START 5",
+			tableOf("int unsigned", "text", "(1, '', ''), (7, '', '')"),
 			mysqlPlain, "nextval('s')", "9"},
-		"time-ordered": {"CREATE SEQUENCE s WITH (values = time)", tableOf("bigint", "text", "(4000000000000000000, '', '')"),
+		"time-ordered": {"CREATE SEQUENCE s WITH (values = time)",
+			tableOf("bigint", "text", "(4000000000000000000, '', '')"),
 			mysqlPlain, "nextval('s') > 4e18", "true"},
 		"counters": {keyedSequence, tableOf("int", "text", "(5, 'x', ''), (7, 'x', ''), (NULL, 'z', ''), (2, '', '')"),
 			mysqlCounters, `nextvals('s', '{x,z,""}')`, "{8,1,3}"},
@@ -192,15 +196,18 @@ func testMySQLKinds(t *testing.T, shop shopMaker) {
 			mysqlCounters, "nextvals('s', '{z,a}')", "{6,4}"},
 		"integer key": {keyedSequence, tableOf("int", "int", "(5, 10, ''), (3, 9, '')"),
 			mysqlEntry("counters", "'SELECT CAST(k AS CHAR), id FROM t'"), "nextvals('s', '{10,9}')", "{6,4}"},
-		"keys descend": {withKeys + "CREATE SEQUENCE s INCREMENT -2", tableOf("int", "text", "(-5, 'x', ''), (-2, 'x', '')"),
+		"keys descend": {withKeys + "CREATE SEQUENCE s INCREMENT -2",
+			tableOf("int", "text", "(-5, 'x', ''), (-2, 'x', '')"),
 			mysqlCounters, "nextval('s', 'x')", "-7"},
-		"gapless": {gapless, tableOf("int", "text", "(1, 'x', 'p'), (NULL, 'x', 'w2'), (4, 'x', 'q'), (3, 'x', 'P'), (NULL, 'x', 'w1')"),
+		"gapless": {gapless,
+			tableOf("int", "text", "(1, 'x', 'p'), (NULL, 'x', 'w2'), (4, 'x', 'q'), (3, 'x', 'P'), (NULL, 'x', 'w1')"),
 			mysqlGapless, "nextvals('s', '{x,x,x}', '{w2,w1,P}')", "{5,2,3}"},
 		"gapless descends": {withKeys + "CREATE SEQUENCE s INCREMENT -2 WITH (retain = 'forever')",
 			tableOf("int", "text", "(-1, 'x', 'p'), (NULL, 'x', 'w'), (-5, 'x', 'r')"),
 			mysqlGapless, "nextvals('s', '{x,x}', '{w,new}')", "{-3,-7}"},
 		"long keys": {gapless,
-			tableOf("int", "text", strings.ReplaceAll("(1, '_a', 'p'), (1, '_b', 'q'), (2, '_a', 'r'), (2, '_b', 's')", "_", long)),
+			tableOf("int", "text",
+				strings.ReplaceAll("(1, '_a', 'p'), (1, '_b', 'q'), (2, '_a', 'r'), (2, '_b', 's')", "_", long)),
 			mysqlGapless, "SELECT sum(last_value) FROM sequence_keys", "4"},
 		"rows": {"CREATE TABLE c (k text, y int, n int, PRIMARY KEY (k, y)); INSERT INTO c VALUES ('x', 1, 2), ('y', 1, 90)",
 			tableOf("int", "text", "(5, 'x', '1'), (5, 'y', '1'), (3, 'x', '2')"),
@@ -220,8 +227,10 @@ func testMySQLKinds(t *testing.T, shop shopMaker) {
 	}
 
 	t.Run("shuffled", func(t *testing.T) {
-		ids := tooltest.InSeqd(t, shuffled).Rows("SELECT string_agg('(' || nextval('s') || ')', ',') FROM generate_series(1, 30)")
+		ids := tooltest.InSeqd(t,
+			shuffled).Rows("SELECT string_agg('(' || nextval('s') || ')', ',') FROM generate_series(1, 30)")
 		m := shop(t, shuffled, "CREATE TABLE t (id int); INSERT INTO t VALUES (17), "+ids[0][0])
+		m.run(advance.Options{DryRun: true}, mysqlEntry("none", "SELECT id + 0 FROM t"), warned, "in doubt")
 		m.run(advance.Options{}, mysqlPlain, clean, "30 IDs")
 		m.want("seqd.position_of('s', nextval('s'))", "1000030")
 	})
@@ -230,11 +239,14 @@ func testMySQLKinds(t *testing.T, shop shopMaker) {
 func testMySQLErrors(t *testing.T, shop shopMaker) {
 	const huge = "(9223372036854775808, 'x', 'r'), (1, 'x', 'q')"
 	for name, c := range map[string]struct{ mysql, entry, message string }{
-		"unsigned":         {tableOf("bigint unsigned", "text", huge), mysqlPlain, "9223372036854775808 does not fit in bigint"},
-		"unsigned counter": {tableOf("bigint unsigned", "text", huge), mysqlCounters, "9223372036854775808 does not fit"},
+		"unsigned": {tableOf("bigint unsigned", "text", huge), mysqlPlain,
+			"9223372036854775808 does not fit in bigint"},
+		"unsigned counter": {tableOf("bigint unsigned", "text", huge), mysqlCounters,
+			"9223372036854775808 does not fit"},
 		"wrapped text": {tableOf("text", "text", huge), untraced("none", "SELECT CAST(id AS SIGNED) FROM t"),
 			"the server warns: Cast to signed"},
-		"not a number": {tableOf("text", "text", "('A17', '', '')"), untraced("none", "SELECT CAST(id AS SIGNED) FROM t"),
+		"not a number": {tableOf("text", "text", "('A17', '', '')"),
+			untraced("none", "SELECT CAST(id AS SIGNED) FROM t"),
 			"INTEGER value: 'A17'"},
 		"text":        {tableOf("text", "text", huge), mysqlPlain, "apply CAST(… AS SIGNED)"},
 		"float":       {tableOf("double", "text", huge), mysqlPlain, "must have the type bigint"},
@@ -243,11 +255,14 @@ func testMySQLErrors(t *testing.T, shop shopMaker) {
 		"binary key":  {tableOf("int", "binary(2)", "(1, x'ff41', '')"), mysqlCounters, `the key "\xffA" is not text`},
 		"padded key":  {tableOf("int", "binary(2)", "(1, 'a', '')"), mysqlCounters, `the key "a\x00" is not text`},
 		"huge key":    {tableOf("int", "text", "(1, REPEAT('x', 5000), '')"), mysqlCounters, "more than 4000 bytes"},
-		"binary request": {tableOf("int", "binary(1)", "(1, x'ff', 'x')"), mysqlEntry("gapless", "'SELECT r, k, id FROM t'"),
+		"binary request": {tableOf("int", "binary(1)", "(1, x'ff', 'x')"),
+			mysqlEntry("gapless", "'SELECT r, k, id FROM t'"),
 			`the request ID "\xff" is not text`},
-		"stray key": {tableOf("int", "text", "(1, 'x', ''), (2147483647, 'x', '')"), mysqlCounters, "follows a large gap"},
-		"no table":  {"DO 0", mysqlPlain, "line 3, database a: Table 'shop.t' doesn't exist (MySQL error 1146)"},
-		"two statements": {tableOf("int", "text", "(1, '', '')"), untraced("none", "SELECT 1) q; DELETE FROM t; SELECT (1"),
+		"stray key": {tableOf("int", "text", "(1, 'x', ''), (2147483647, 'x', '')"), mysqlCounters,
+			"follows a large gap"},
+		"no table": {"DO 0", mysqlPlain, "line 3, database a: Table 'shop.t' doesn't exist (MySQL error 1146)"},
+		"two statements": {tableOf("int", "text", "(1, '', '')"),
+			untraced("none", "SELECT 1) q; DELETE FROM t; SELECT (1"),
 			"MySQL error 1064"},
 		"a write": {tableOf("int", "text", "(1, '', '')") + "; GRANT ALL ON shop.* TO watcher; " +
 			"CREATE FUNCTION f() RETURNS int DETERMINISTIC BEGIN DELETE FROM t; RETURN 1; END",
@@ -321,7 +336,8 @@ func testMySQLCollations(t *testing.T, shop shopMaker) {
 	})
 
 	t.Run("one spelling", func(t *testing.T) {
-		m := shop(t, keyedSequence+"; CREATE TABLE c (r text, k text, n int)", tableOf("int", anyCase, "(5, 'Acme', 'r'), (9, 'acme ', 'r')"))
+		m := shop(t, keyedSequence+"; CREATE TABLE c (r text, k text, n int)",
+			tableOf("int", anyCase, "(5, 'Acme', 'r'), (9, 'acme ', 'r')"))
 		m.run(advance.Options{}, "rows: {c.n: {key: [r, k], queries: {a: 'SELECT r, k, id FROM t'}}}", failed,
 			`the keys "r", "Acme" and "r", "acme "`)
 		m.run(advance.Options{}, mysqlEntry("counters", "'SELECT LOWER(TRIM(k)), id FROM t'"), clean)

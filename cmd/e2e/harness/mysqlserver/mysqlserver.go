@@ -50,7 +50,8 @@ func ForTest(tb testing.TB, options ...string) *Server {
 	if s.IsMariaDB {
 		program = findMariaDB(tb)
 		common = append(common, "--innodb-log-file-size=8M", "--debug-no-sync")
-		install = exec.Command("mariadb-install-db", append(common, "--auth-root-authentication-method=normal", "--skip-test-db")...)
+		install = exec.Command("mariadb-install-db",
+			append(common, "--auth-root-authentication-method=normal", "--skip-test-db")...)
 		own = "--skip-slave-start"
 	}
 

@@ -3,7 +3,6 @@ package advance
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
@@ -13,8 +12,9 @@ import (
 // generator is a used sequence or AUTO_INCREMENT that belongs to a column of a job. It shows the IDs of deleted rows.
 // Its values are those that the column stores.
 type generator struct {
-	kind, name string // as in "the KIND NAME"
-	column     *column
+	kind   string // "sequence" or "AUTO_INCREMENT"
+	name   string // the words that follow the kind in a message
+	column *column
 
 	start, limit int64 // the ends of its range
 	ascending    bool
@@ -40,11 +40,10 @@ func (g *generator) String() string {
 
 // describe returns the part of Findings.Found that explains a move past the generator.
 func (g *generator) describe() string {
-	kind := strings.TrimSuffix(g.kind, " of")
 	if g.poolEnd != g.last {
-		return fmt.Sprintf(", %s at %d, block to %d", kind, g.last, g.poolEnd)
+		return fmt.Sprintf(", %s at %d, block to %d", g.kind, g.last, g.poolEnd)
 	}
-	return fmt.Sprintf(", %s at %d", kind, g.last)
+	return fmt.Sprintf(", %s at %d", g.kind, g.last)
 }
 
 // generators reads the generators that can have produced values of a counter, which is at the given position.

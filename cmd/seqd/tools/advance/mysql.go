@@ -2,7 +2,6 @@ package advance
 
 import (
 	"context"
-	"database/sql/driver"
 	"fmt"
 	"slices"
 	"strconv"
@@ -138,7 +137,7 @@ func (m mysqlRows) next(r *resultRow) (bool, error) {
 }
 
 // toBigint converts a whole number of any type.
-func toBigint(value driver.Value) (int64, error) {
+func toBigint(value any) (int64, error) {
 	if number, ok := value.(int64); ok {
 		return number, nil
 	}

@@ -156,7 +156,8 @@ func spellingsSQL(k keyedQueries, collations []collation, foreign []string) pgsq
 	for i, c := range collations {
 		columns = append(columns, pgsql.Format(d.bytes, names[i])+" AS "+names[i])
 		decoded = append(decoded, pgsql.Format(d.fromHex, names[i]))
-		paths = append(paths, pgsql.Format("%s VARCHAR(%d) CHARSET ascii PATH '$[%d]'", names[i], 2*mysqlclient.MaxSortedBytes, i))
+		paths = append(paths,
+			pgsql.Format("%s VARCHAR(%d) CHARSET ascii PATH '$[%d]'", names[i], 2*mysqlclient.MaxSortedBytes, i))
 		if c.isBinary() {
 			groups = append(groups, names[i])
 			continue

@@ -237,8 +237,8 @@ func (m *mysql) generators(ctx context.Context, _ *evidence, c *column, isNew fu
 	}
 
 	g := &generator{
-		kind:       "AUTO_INCREMENT of",
-		name:       t.sql().String(),
+		kind:       "AUTO_INCREMENT",
+		name:       "of " + t.sql().String(),
 		column:     c,
 		start:      1,
 		limit:      c.highest,

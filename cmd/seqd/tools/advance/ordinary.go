@@ -151,13 +151,15 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.interleaved })
 	}
 
-	// Such a generator can have followed IDs that seqd has returned since the search.
+	// An AUTO_INCREMENT can have followed IDs that seqd has returned since the search.
 	if slices.ContainsFunc(all, func(g *generator) bool { return g.follows && isAhead(p, reached, g.last) }) {
 		now, err := j.sequence.position(ctx)
 		if err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.follows && !isAhead(p, now, g.last) })
+
+		isPassed := func(g *generator) bool { return g.follows && !isAhead(p, now, g.last) }
+		all = slices.DeleteFunc(slices.Clone(all), isPassed)
 	}
 
 	g := e.furthestGenerator(ctx, p, reached, all)
@@ -255,7 +257,7 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	if isFirstMove && !hasGenerator && d.values == "" {
 		e.warnAboutUnknownGenerator()
 	}
-	if (isFirstMove || (j.Status == Ahead && !d.isSuspended())) && d.values == "" {
+	if (isFirstMove || (j.Status == Ahead && !d.isSuspended())) && d.values != "time" {
 		e.doubtUnnamedGenerators()
 	}
 

@@ -73,8 +73,9 @@ type Transaction struct {
 	Connection string // "" for a prepared XA transaction that has lost its session
 }
 
-// The server answers queries on INNODB_TRX from a cache, which it renews only if no session has read it for trxCacheAge.
-// Frequent readers can thus keep it outdated indefinitely. A result is current if it shows the query that has read it.
+// The server answers queries on INNODB_TRX from a cache, which it renews only if no session has read it for
+// trxCacheAge. Frequent readers can thus keep it outdated indefinitely. A result is current if it shows the query that
+// has read it.
 const (
 	trxCacheAge = 100 * time.Millisecond
 	trxAttempts = 25
@@ -112,7 +113,8 @@ func (c *Conn) Writers(ctx context.Context) (all []Transaction, err error) {
 		}
 
 		// The random part keeps two of these commands from spoiling each other's attempts.
-		c.trxReadable = time.Now().Add(trxCacheAge + 5*time.Millisecond + mathrand.N(time.Duration(attempt)*trxCacheAge/5+1))
+		jitter := mathrand.N(time.Duration(attempt)*trxCacheAge/5 + 1)
+		c.trxReadable = time.Now().Add(trxCacheAge + 5*time.Millisecond + jitter)
 		if !slices.ContainsFunc(rows, isOwn) {
 			continue
 		}

@@ -55,7 +55,8 @@ func parseURL(text string) (*Address, error) {
 		return nil, errSyntax
 	}
 
-	a := &Address{user: u.User.Username(), database: strings.TrimPrefix(u.Path, "/"), host: u.Hostname(), port: u.Port()}
+	a := &Address{user: u.User.Username(), host: u.Hostname(), port: u.Port()}
+	a.database = strings.TrimPrefix(u.Path, "/")
 	a.password, _ = u.User.Password()
 
 	_, afterHost, _ := strings.Cut(strings.TrimPrefix(text[len(u.Scheme):], "://"), "/")

@@ -9,8 +9,9 @@ import (
 )
 
 var validURLs = map[string]Address{
-	"mysql://u:p%2Fw@d@db1/shop": {user: "u", password: "p/w@d", database: "shop", host: "db1", port: "3306", sslMode: sslVerifyIdentity},
-	"MariaDB://u@[::1]:3307":     {user: "u", host: "::1", port: "3307", sslMode: sslPreferred},
+	"mysql://u:p%2Fw@d@db1/shop": {user: "u", password: "p/w@d", database: "shop", host: "db1", port: "3306",
+		sslMode: sslVerifyIdentity},
+	"MariaDB://u@[::1]:3307": {user: "u", host: "::1", port: "3307", sslMode: sslPreferred},
 	"mysql://u@127.0.0.1/?ssl-ca=a+b%20c": {user: "u", host: "127.0.0.1", port: "3306", caFile: "a+b c",
 		sslMode: sslVerifyIdentity},
 	"mysql://u@localhost/shop?socket=/run/s&password-file=p": {user: "u", database: "shop", socket: "/run/s",
