@@ -150,7 +150,8 @@ func TestMySQLReading(t *testing.T) {
 
 	s := mysqlserver.ForTest(t)
 	s.Connect(t, "").Exec("SET GLOBAL sql_select_limit = 1, max_sort_length = 64, max_join_size = 1, autocommit = 0, " +
-		"net_write_timeout = 1, sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,ONLY_FULL_GROUP_BY,STRICT_ALL_TABLES'")
+		"max_allowed_packet = 1048576, net_write_timeout = 1, " +
+		"sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,ONLY_FULL_GROUP_BY,STRICT_ALL_TABLES'")
 	shop := func(t *testing.T, inSeqd, inMySQL string) *mysqlShop {
 		return newMySQLShop(t, s, inSeqd,
 			"SET autocommit = 1, sql_big_selects = 1, sql_select_limit = 1000000; "+inMySQL)
@@ -330,7 +331,7 @@ func testMySQLCollations(t *testing.T, shop shopMaker) {
 		m.others = "b: " + pg.DSN()
 		m.run(advance.Options{DryRun: true}, counterEntry, clean, "4 keys")
 
-		pg.Exec("INSERT INTO t SELECT 1, 'a' || n || repeat('x', 240) FROM generate_series(1, 5000) n; " + // two queries
+		pg.Exec("INSERT INTO t SELECT 1, 'a' || n || repeat('x', 240) FROM generate_series(1, 5000) n; " + // several packets
 			"INSERT INTO t VALUES (9, 'émile')")
 		m.run(advance.Options{}, counterEntry, failed, `the keys "Émile" and "émile"`)
 	})

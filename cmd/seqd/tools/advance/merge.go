@@ -60,8 +60,8 @@ func (k keyedQueries) sql(d *dialect) pgsql.Text {
 		group = pgsql.Format("k, v %% (%d)", k.params.Increment)
 	}
 
-	return pgsql.Format("SELECT k, %s, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s",
-		d.noBytes, d.furthest(k.params.Increment), all, group, order)
+	return pgsql.Format("%s k, %s, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s",
+		d.selectGroups, d.noBytes, d.furthest(k.params.Increment), all, group, order)
 }
 
 // union returns a FROM item with the rows of all queries. Its columns are the key k, the request ID r and the number v.

@@ -27,9 +27,10 @@ var mysqlDialect = &dialect{
 	joinBytes: func(parts []pgsql.Text) pgsql.Text {
 		return "CONCAT(" + pgsql.Join(parts, ", x'00', ") + ")"
 	},
-	nullsFirst: "v IS NOT NULL, 3 %s",
-	toText:     "apply CAST(… AS CHAR)",
-	toNumber:   "apply CAST(… AS SIGNED)",
+	selectGroups: "SELECT SQL_BIG_RESULT", // A temporary table on disk would be ten times slower than sorting.
+	nullsFirst:   "v IS NOT NULL, 3 %s",
+	toText:       "apply CAST(… AS CHAR)",
+	toNumber:     "apply CAST(… AS SIGNED)",
 }
 
 // inMySQL returns the database that a mysql:// URL names.

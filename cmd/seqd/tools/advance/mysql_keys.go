@@ -48,8 +48,8 @@ func (m *mysql) checkKeys(ctx context.Context, k keyedQueries, all func() (*chan
 	return nil
 }
 
-// maxForeignBytes limits the keys in one query, which must fit in max_allowed_packet. Each query scans the tables.
-const maxForeignBytes = 2 << 20
+// maxForeignBytes limits the memory for the keys of one query. It is large, because each query scans the tables.
+const maxForeignBytes = 8 << 20
 
 // checkOtherDatabases sends the keys of all databases to the server, which alone knows its collations.
 func (m *mysql) checkOtherDatabases(
@@ -68,15 +68,20 @@ func (m *mysql) checkOtherDatabases(
 	var size int
 	err = records.each(func(batch []record) error {
 		for _, r := range batch {
-			if size > maxForeignBytes {
+			key := hexArray(r.Key)
+			if len(keys) > 0 && key == keys[len(keys)-1] {
+				continue
+			}
+
+			if size > min(maxForeignBytes, m.conn.MaxQueryBytes/2) {
 				if err := m.checkSpellings(ctx, k, collations, keys); err != nil {
 					return err
 				}
 				keys, size = keys[:0], 0
 			}
 
-			keys = append(keys, hexArray(r.Key))
-			size += len(keys[len(keys)-1])
+			keys = append(keys, key)
+			size += len(key)
 		}
 		return nil
 	})
@@ -152,9 +157,10 @@ func spellingsSQL(k keyedQueries, collations []collation, foreign []string) pgsq
 	d := mysqlDialect
 	names := keyNames(k.keyColumns)
 
-	var columns, decoded, paths, groups, branches []pgsql.Text
+	var columns, positions, decoded, paths, groups, branches []pgsql.Text
 	for i, c := range collations {
 		columns = append(columns, pgsql.Format(d.bytes, names[i])+" AS "+names[i])
+		positions = append(positions, pgsql.Format("%d", i+1))
 		decoded = append(decoded, pgsql.Format(d.fromHex, names[i]))
 		paths = append(paths,
 			pgsql.Format("%s VARCHAR(%d) CHARSET ascii PATH '$[%d]'", names[i], 2*mysqlclient.MaxSortedBytes, i))
@@ -170,16 +176,16 @@ func spellingsSQL(k keyedQueries, collations []collation, foreign []string) pgsq
 	}
 
 	for _, q := range k.queries {
-		branches = append(branches,
-			pgsql.Format("SELECT DISTINCT %s, 1 AS is_own FROM %s", pgsql.Join(columns, ", "), k.from(d, q)))
+		branches = append(branches, pgsql.Format("SELECT * FROM (%s %s, 1 AS is_own FROM %s GROUP BY %s) b",
+			d.selectGroups, pgsql.Join(columns, ", "), k.from(d, q), pgsql.Join(positions, ", ")))
 	}
 	if foreign != nil {
 		branches = append(branches, pgsql.Format("SELECT %s, 0 FROM JSON_TABLE(%s, '$[*]' COLUMNS (%s)) j",
 			pgsql.Join(decoded, ", "), "["+strings.Join(foreign, ",")+"]", pgsql.Join(paths, ", ")))
 	}
 
-	return pgsql.Format("SELECT MIN(%s), MAX(%[1]s) FROM (%[2]s) u GROUP BY %[3]s HAVING MAX(is_own) = 1",
-		d.joinBytes(names), pgsql.Join(branches, " UNION ALL "), pgsql.Join(groups, ", "))
+	return pgsql.Format("%s MIN(%s), MAX(%[2]s) FROM (%[3]s) u GROUP BY %[4]s HAVING MAX(is_own) = 1",
+		d.selectGroups, d.joinBytes(names), pgsql.Join(branches, " UNION ALL "), pgsql.Join(groups, ", "))
 }
 
 func checkRequestID(id []byte) error { return checkText("request ID", id, 1) }

@@ -31,9 +31,10 @@ var postgresDialect = &dialect{
 	joinBytes: func(parts []pgsql.Text) pgsql.Text {
 		return pgsql.Join(parts, " || pg_catalog.decode('00', 'hex') || ")
 	},
-	nullsFirst: "3 %s NULLS FIRST",
-	toText:     "add ::text",
-	toNumber:   "add ::bigint",
+	selectGroups: "SELECT",
+	nullsFirst:   "3 %s NULLS FIRST",
+	toText:       "add ::text",
+	toNumber:     "add ::bigint",
 }
 
 // inPostgres returns the database that a connection string names.

@@ -74,7 +74,8 @@ type dialect struct {
 	noBytes   pgsql.Text
 	joinBytes func(parts []pgsql.Text) pgsql.Text // separates them with NUL bytes
 
-	nullsFirst pgsql.Template // sorts by the third column, v, in the given direction
+	selectGroups pgsql.Text     // starts a query that can have millions of groups
+	nullsFirst   pgsql.Template // sorts by the third column, v, in the given direction
 
 	// These tell the user how to give a column the right type.
 	toText, toNumber string

@@ -27,8 +27,9 @@ type driverConn interface {
 
 // Conn is a session in MySQL or MariaDB.
 type Conn struct {
-	IsMariaDB bool
-	Database  string // the default database, or ""
+	IsMariaDB     bool
+	Database      string // the default database, or ""
+	MaxQueryBytes int
 
 	conn    driverConn
 	account pgsql.Text // as GRANT names it

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -178,7 +179,8 @@ func (c *Conn) prepareSession(ctx context.Context) error {
 		}
 	}
 
-	row, err := c.Row(ctx, "SELECT @@version AS version, CURRENT_USER() AS account, DATABASE() AS name")
+	row, err := c.Row(ctx,
+		"SELECT @@version AS version, CURRENT_USER() AS account, DATABASE() AS name, @@max_allowed_packet AS packet")
 	if err != nil {
 		return err
 	}
@@ -188,7 +190,9 @@ func (c *Conn) prepareSession(ctx context.Context) error {
 
 	user, host, _ := strings.CutLast(row["account"], "@")
 	c.account = pgsql.Backquoted(user) + "@" + pgsql.Backquoted(host)
-	return nil
+
+	c.MaxQueryBytes, err = strconv.Atoi(row["packet"])
+	return err
 }
 
 // explainConnect adds a remedy to the error of a connection attempt. It also replaces the driver's own remedies, which
