@@ -23,7 +23,7 @@ const (
 const manualSequences = `
 CREATE EXTENSION seqd_keys; CREATE SEQUENCE orders START 1000000; CREATE SEQUENCE events WITH (values = time);
 CREATE SEQUENCE customer_numbers MINVALUE 10000000 MAXVALUE 99999999 WITH (values = shuffled);
-CREATE SEQUENCE invoices START 1000 WITH (retain = 'forever'); CREATE TABLE counters (name text PRIMARY KEY, last bigint NOT NULL);
+CREATE SEQUENCE invoices START 1000 WITH (keys = gapless); CREATE TABLE counters (name text PRIMARY KEY, last bigint NOT NULL);
 CREATE TABLE snowflake_time (number bigint PRIMARY KEY, reserved bigint NOT NULL);`
 
 const manualTickets = "CREATE SEQUENCE tickets;"

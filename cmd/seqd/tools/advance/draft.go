@@ -86,10 +86,13 @@ func draftEntry(f *File, d *definition, called bool) string {
 	keys := noKeys
 	queries := "\n      # shop: SELECT id FROM ..."
 	switch {
-	case d.requests > 0 || d.retain != "":
+	case d.declared == gaplessKeys:
+		keys = gaplessKeys
+		queries = gapless
+	case d.declared == "" && (d.requests > 0 || d.retain != ""):
 		keys = "# counters or gapless"
 		queries = counters + " (counters)" + gapless + " (gapless)"
-	case d.keys > 0:
+	case d.declared == counterKeys || d.keys > 0:
 		keys = counterKeys
 		queries = counters
 	case supportsKeys && (!called || d.isSuspended()): // Its first key may be still to come, or lost.
@@ -100,9 +103,9 @@ func draftEntry(f *File, d *definition, called bool) string {
 		queries = " # Write none, because stored IDs do not show the position of a sequence with CYCLE."
 	}
 
-	if d.keys > 0 && called {
+	if d.declared == "" && d.keys > 0 && called {
 		queries += "\n    queries-without-key: # Write none if the application always passes a key."
-	} else if d.keys > 0 || (d.retain != "" && !called) {
+	} else if d.declared != "" || d.keys > 0 || (d.retain != "" && !called) {
 		queries += "\n    queries-without-key: none"
 	}
 

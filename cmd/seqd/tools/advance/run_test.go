@@ -373,7 +373,8 @@ func relay(t *testing.T, ctx context.Context, address string) string {
 }
 
 func TestDraftDoesNotGuessKeys(t *testing.T) {
-	l := newFixture(t, "CREATE SEQUENCE invoices WITH (retain = 'forever'); CREATE SEQUENCE unused; CREATE SEQUENCE used; SELECT nextval('used')")
+	l := newFixture(t, "CREATE SEQUENCE invoices WITH (retain = 'forever'); CREATE SEQUENCE unused; CREATE SEQUENCE used; SELECT nextval('used');"+
+		"CREATE SEQUENCE g WITH (keys = gapless); CREATE SEQUENCE c WITH (keys = counters, retain = 2d); SELECT setval('c', 9)")
 	draft, _, err := Draft(t.Context(), l.ids, Waits{Timeout: time.Minute})
 	must.OK(t, err)
 
@@ -381,9 +382,34 @@ func TestDraftDoesNotGuessKeys(t *testing.T) {
 		"invoices: # plain\n    keys: # counters or gapless\n",
 		"unused: # plain\n    keys: # none, counters or gapless\n",
 		" used: # plain\n    keys: none\n",
+		" g: # plain\n    keys: gapless\n    queries:\n      # shop: SELECT key, request_id, number FROM ...\n    queries-without-key: none\n",
+		" c: # plain\n    keys: counters\n    queries:\n      # shop: SELECT key, number FROM ...\n    queries-without-key: none\n",
 	} {
 		if !strings.Contains(draft, want) {
 			t.Errorf("the draft lacks %q:\n%s", want, draft)
 		}
 	}
+}
+
+// TestFileMustAgreeWithTheOptionKeys uses sequences that have no keys yet, so only the option shows the mistake.
+func TestFileMustAgreeWithTheOptionKeys(t *testing.T) {
+	l := newFixture(t, "CREATE SEQUENCE gapless WITH (keys = gapless); CREATE SEQUENCE counters WITH (keys = counters)")
+	entries := map[string]string{
+		noKeys:      `{keys: none, queries: {a: "SELECT 1"}}`,
+		counterKeys: `{keys: counters, queries: {a: "SELECT 'k', 1"}, queries-without-key: {a: "SELECT 7"}}`,
+		gaplessKeys: `{keys: gapless, queries: {a: "SELECT 'k', 'doc', 1"}, queries-without-key: none}`,
+	}
+
+	for _, declared := range []string{counterKeys, gaplessKeys} {
+		for keys, entry := range entries {
+			if keys != declared {
+				l.run(Options{}, "  "+declared+": "+entry, `has the option keys=`+declared+`. Write "keys: `+declared)
+			}
+		}
+
+		l.want("SELECT count(*) FROM sequence_keys WHERE sequence = '"+declared+"'::regclass", "0")
+		l.run(Options{}, "  "+declared+": "+entries[declared], "advanced")
+		l.want("SELECT nextval('"+declared+"', 'k', 'next')", "2")
+	}
+	l.want("SELECT last_value FROM counters", "7")
 }
