@@ -34,6 +34,32 @@ type SequenceUse struct {
 	Estimated bool `json:",omitempty"`
 }
 
+// RecentRate returns the number of values per second that clients receive from s. The last argument is the current
+// time, in Unix microseconds.
+//
+// The statistics count the values of a session's cache when the session fetches them. The rate of a sequence with CACHE
+// is therefore measured over a period that is long enough to contain several fetches.
+func (u *SequenceUse) RecentRate(s *Sequence, now int64) float64 {
+	cache := float64(s.Params.Cache)
+	if cache == 1 || s.KeyUse() != AnyCalls || u.Current >= 2*cache {
+		return u.Current
+	}
+
+	rate := u.Hour
+	switch known := float64(now-u.Since) / 1e6; {
+	case known >= 60 && 60*u.Minute >= 2*cache:
+		rate = u.Minute
+	case known < 3600: // The last fetch has not been used yet, and the others were used before it.
+		rate = max(0, float64(u.Values)-cache) / max(10, float64(u.Last-u.Since)/1e6)
+	}
+
+	if idle := float64(now-u.Last) / 1e6; idle > 10 { // At a higher rate, there would have been another fetch.
+		rate = min(rate, cache/idle)
+	}
+
+	return rate
+}
+
 // AddCounts returns a + b, saturating at math.MaxInt64. A sequence can have up to 2^64 values, which is more than
 // an int64 can count.
 func AddCounts(a, b int64) int64 {

@@ -124,7 +124,8 @@ func TestClusterConsole(t *testing.T) {
 	for node := range c.Nodes {
 		pid := root.PgConn().PID()
 		text := c.await(node, "", "main", fmt.Sprintf(`UTC 9 sessions are blocked by session %d \(w+\) `+
-			`It holds advisory lock -42 in database postgres as role postgres, and has been idle for \d+ s\. To `+
+			`It holds advisory lock -42\. The session belongs to role postgres in database postgres, `+
+			`and has been idle for \d+ s\. To `+
 			`.* Not shown: 4 more`, pid))
 		if strings.Count(text, "pg_terminate_backend(") != strings.Count(text, fmt.Sprintf("backend(%d)", pid)) {
 			t.Errorf("the advice names another session than %d: %s", pid, text)

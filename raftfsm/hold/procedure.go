@@ -6,6 +6,12 @@ import "seqd/engine"
 // manual's table chooses the source of a restore. The rest of a message should state what the table asks about.
 const Restore = "stop the clients and all nodes that have data, and follow " + engine.RestoreProcedure
 
+// ActiveMessage and EndedMessage are the messages in the server log, which the web console recognizes.
+const (
+	ActiveMessage = "the cluster is on hold after a restore or a recovery"
+	EndedMessage  = "the hold has ended"
+)
+
 // Effect and Remedy explain a hold to the operator.
 const (
 	Effect = "nextval fails for every sequence that has not been resumed, worker IDs cannot be leased, " +

@@ -55,7 +55,7 @@ func (n *Node) warnIfUnrecorded(err error) {
 func (n *Node) warnOfHold() bool {
 	held := n.Catalog().OnHold()
 	if held {
-		n.config.Logger.Warn("the cluster is on hold after a restore or a recovery",
+		n.config.Logger.Warn(hold.ActiveMessage,
 			"effect", hold.Effect, "remedy", hold.Remedy)
 	}
 	return held
@@ -64,7 +64,7 @@ func (n *Node) warnOfHold() bool {
 // logEndOfHold waits until the hold has ended, and logs that. It returns early if the node shuts down.
 func (n *Node) logEndOfHold() {
 	if n.poll(context.Background(), func() bool { return !n.Catalog().OnHold() }) {
-		n.config.Logger.Info("the hold has ended")
+		n.config.Logger.Info(hold.EndedMessage)
 	}
 }
 

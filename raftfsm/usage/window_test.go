@@ -48,3 +48,35 @@ func TestCurrentRate(t *testing.T) {
 		}
 	}
 }
+
+// TestRateWithCache simulates a session that calls nextval 50 times a second, and fetches a cache at a time.
+func TestRateWithCache(t *testing.T) {
+	for _, cache := range []int{10, 100, 1000, 20_000} {
+		now := time.Unix(1e9, 0)
+		table := begin(0)
+		table.date = func() time.Time { return now }
+		seq := &engine.Sequence{}
+		seq.Params.Cache = int64(cache)
+
+		fetched := 0
+		for second := range 3 * 3600 {
+			now = now.Add(time.Second)
+			if missing := 50*second + 1 - fetched; missing > 0 {
+				n := (missing + cache - 1) / cache * cache
+				fetched += n
+				draw(table, int64(n), 1, 7)
+			}
+
+			u, _ := table.Get(id)
+			rate := u.RecentRate(seq, now.UnixMicro())
+			if rate > 70 || (rate < 35 && second >= 10 && fetched > cache) {
+				t.Fatalf("CACHE %d: %v per second after %d s", cache, rate, second)
+			}
+		}
+
+		now = now.Add(10 * time.Hour)
+		if u, _ := table.Get(id); u.RecentRate(seq, now.UnixMicro()) > 0.1 {
+			t.Errorf("CACHE %d: the idle sequence has the rate %v", cache, u.RecentRate(seq, now.UnixMicro()))
+		}
+	}
+}

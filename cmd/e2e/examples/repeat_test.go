@@ -2,6 +2,7 @@ package examples
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
@@ -133,4 +134,16 @@ func TestNegativeIDsAfterEarlierStatement(t *testing.T) {
 	}
 
 	r.wantRejected(r.client.TryExec(r.statement))
+}
+
+// TestDescendingToBigint adapts the runbook's last statement as its table says for a descending sequence.
+func TestDescendingToBigint(t *testing.T) {
+	r := rehearse(t, restart{negativeIDs.page, negativeIDs.heading, "orders", "AS integer INCREMENT -1 MINVALUE 1 MAXVALUE 9"})
+	r.takeID()
+
+	toBigint := manual.Code(t, negativeIDs.page, negativeIDs.heading)[1]
+	r.client.Exec(strings.NewReplacer("MAXVALUE", "MINVALUE", "2147483647", "-2147483648").Replace(toBigint))
+	if got := sqltest.Value[int64](r.client, "SELECT nextval('orders')"); got != -1<<31-1 {
+		t.Errorf("the sequence has returned %d, want the first value below the range of integer", got)
+	}
 }

@@ -40,7 +40,7 @@ func furthestAhead(levels []fillLevel) []*fillLevel {
 func (f *exhaustionMonitor) warnAhead() {
 	ahead := map[engine.SequenceID]bool{}
 	logged := 0
-	for _, l := range furthestAhead(f.leaderFillLevels()) {
+	for _, l := range furthestAhead(f.leaderSurvey().levels) {
 		switch {
 		case !f.tooFarAhead(l):
 		case f.ahead[l.id]:

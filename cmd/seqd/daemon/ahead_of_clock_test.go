@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -26,21 +27,22 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 		SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time shift=22'`, floor(400*day)))
 
 	db, _ := s.member.node.Catalog().Database("postgres")
-	use := engine.SequenceUse{Since: time.Now().UnixMicro()}
+	use := engine.SequenceUse{Since: time.Now().UnixMicro(), Position: engine.Position{Epoch: math.MaxInt64}}
 	for seq := range db.Sequences {
 		use.ID = engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 	}
 
 	var log bytes.Buffer
 	f := &exhaustionMonitor{
-		uses:     func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} },
-		catalog:  s.member.node.Catalog,
-		leads:    func() bool { return true },
-		warned:   func(engine.SequenceID, uint64) {},
-		within:   401 * day,
-		log:      slog.New(slog.NewTextHandler(&log, nil)),
-		restored: s.member.node.RestoredFromArchive,
-		started:  time.Now(),
+		uses:       func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} },
+		replicated: s.member.node.Replicated,
+		catalog:    s.member.node.Catalog,
+		leads:      func() bool { return true },
+		warned:     func(engine.SequenceID, uint64) {},
+		within:     401 * day,
+		log:        slog.New(slog.NewTextHandler(&log, nil)),
+		restored:   s.member.node.RestoredFromArchive,
+		started:    time.Now(),
 	}
 
 	for i, c := range []struct {
@@ -49,7 +51,7 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 	}{{time.Second, 0}, {time.Hour, 1}, {time.Hour, 0}, {-time.Hour, 0}, {4 * time.Minute, 1}} {
 		log.Reset()
 		use.Position.State = sequence.State{LastValue: floor(c.ahead), IsCalled: true}
-		f.at = time.Time{}
+		f.expires = time.Time{}
 		f.warnAhead()
 		if strings.Count(log.String(), "ahead of the clock") != c.warnings {
 			t.Errorf("step %d: want %d warnings, got:\n%s", i, c.warnings, &log)
@@ -61,7 +63,7 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 	for ahead, want := range map[time.Duration]bool{14 * time.Minute: false, 16 * time.Minute: true} {
 		log.Reset()
 		use.Position.State.LastValue = floor(ahead)
-		f.at = time.Time{}
+		f.expires = time.Time{}
 		f.ahead = nil
 		f.started = time.Now()
 		f.warnAhead()
@@ -72,7 +74,7 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 
 	// The clock exhausts the sequence, although it has never been used.
 	use.Position.State = sequence.State{LastValue: 1}
-	f.at = time.Time{}
+	f.expires = time.Time{}
 	f.warn()
 	if !strings.Contains(log.String(), "sequence is nearly exhausted") {
 		t.Errorf("no exhaustion warning:\n%s", &log)

@@ -12,19 +12,28 @@ import (
 	"seqd/server/sql/query"
 )
 
-// addLockWaits stores the blocked sessions of all nodes in d. It reports whether the leader has supplied its locks.
+// addLockWaits stores the blocked sessions of all nodes in d. It reports whether the leader has supplied its locks. If
+// a session is blocked, it takes console.BlockedAfter to find out whether one holder is the cause.
 func (x *runningServer) addLockWaits(ctx context.Context, d *console.Data) bool {
 	sessions, backend := x.directory.Sessions, x.access.member.backend
-	table, ok := backend.Locks(), backend.Leads()
-	if !ok && sessions.Cluster != nil {
-		table, ok = sessions.Cluster.LeaderLocks(ctx)
-	}
-
-	if !ok || !slices.ContainsFunc(table, func(l engine.LockState) bool { return !l.Granted }) {
+	began := time.Now()
+	earlier, ok := x.lockWaits(ctx)
+	if !slices.ContainsFunc(earlier, func(g waitgraph.Group) bool { return isBlocked(g.Waits[0], time.Now()) }) {
 		return ok
 	}
 
-	groups := waitgraph.ByRoot(sessions.DescribeLocks(table))
+	select {
+	case <-time.After(console.BlockedAfter):
+	case <-ctx.Done():
+		return false
+	}
+
+	groups, ok := x.lockWaits(ctx)
+	if len(groups) == 0 {
+		return ok
+	}
+
+	waitgraph.Confirm(groups, earlier, began.UnixMicro())
 	all := sessions.Activity()
 	if sessions.Cluster != nil {
 		others, _, _ := sessions.Cluster.Activity(ctx) // A session that is missing is shown as unknown.
@@ -35,7 +44,26 @@ func (x *runningServer) addLockWaits(ctx context.Context, d *console.Data) bool 
 	return true
 }
 
-// describeBlocks adds the names of sessions and locks to groups of blocked sessions.
+// lockWaits returns the waiting sessions of all nodes. It reports whether the leader has supplied its locks.
+func (x *runningServer) lockWaits(ctx context.Context) ([]waitgraph.Group, bool) {
+	sessions, backend := x.directory.Sessions, x.access.member.backend
+	table, ok := backend.Locks(), backend.Leads()
+	if !ok && sessions.Cluster != nil {
+		table, ok = sessions.Cluster.LeaderLocks(ctx)
+	}
+
+	if !ok || !slices.ContainsFunc(table, func(l engine.LockState) bool { return !l.Granted }) {
+		return nil, ok
+	}
+	return waitgraph.ByRoot(sessions.DescribeLocks(table)), true
+}
+
+func isBlocked(request query.Lock, now time.Time) bool {
+	return now.Sub(time.UnixMicro(request.WaitStart)) >= console.BlockedAfter
+}
+
+// describeBlocks returns the blocked sessions of each group, with the names of sessions and locks. The largest block
+// comes first.
 func describeBlocks(
 	groups []waitgraph.Group, activity []query.Activity, catalog *engine.Catalog, now time.Time,
 ) (blocks []console.Block) {
@@ -74,6 +102,11 @@ func describeBlocks(
 	}
 
 	for _, g := range groups {
+		g.Waits = slices.DeleteFunc(g.Waits, func(l query.Lock) bool { return !isBlocked(l, now) })
+		if len(g.Waits) == 0 {
+			continue
+		}
+
 		b := console.Block{Root: session(g.Root), Shared: g.Shared, Deadlock: g.Deadlock, Blocked: len(g.Waits)}
 		for _, l := range g.Waits[:min(len(g.Waits), console.WaitsMax)] {
 			b.Waits = append(b.Waits,
@@ -86,6 +119,7 @@ func describeBlocks(
 		blocks = append(blocks, b)
 	}
 
+	slices.SortStableFunc(blocks, func(a, b console.Block) int { return b.Blocked - a.Blocked })
 	return blocks
 }
 
@@ -96,8 +130,8 @@ func lockName(l query.Lock, catalog *engine.Catalog) string {
 		return fmt.Sprintf("advisory lock (%d, %d)", int32(l.Class), int32(l.Object))
 	case l.Type == "advisory":
 		return fmt.Sprintf("advisory lock %d", int64(l.Class)<<32|int64(l.Object))
-	case l.Type == "transactionid":
-		return "a lock on a row or a name"
+	case l.Type == "transactionid": // As in PostgreSQL, pg_locks does not say which row, key or name is locked.
+		return "a transaction lock"
 	}
 
 	if db, ok := catalog.DatabaseByOID(l.Database); ok {

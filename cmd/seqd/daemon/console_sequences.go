@@ -2,13 +2,13 @@ package daemon
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/daemon/console"
 	"seqd/engine"
-	"seqd/engine/sequence"
 	"seqd/protocol/oneproc"
 )
 
@@ -16,6 +16,12 @@ import (
 var consoleKinds = map[engine.ValueKind]console.Kind{
 	engine.TimeValues:     console.TimeOrdered,
 	engine.ShuffledValues: console.Shuffled,
+}
+
+// consoleKeyKinds does the same for the option keys.
+var consoleKeyKinds = map[engine.KeyUse]console.Kind{
+	engine.CounterKeys: console.PerKey,
+	engine.GaplessKeys: console.Gapless,
 }
 
 // sequenceFinder collects the sequences for one page of the web console. It reads only this node's copy of the catalog
@@ -27,7 +33,8 @@ type sequenceFinder struct {
 	work     oneproc.Background
 	notable  map[engine.SequenceID]*console.Sequence
 	keys     map[engine.SequenceID]engine.KeyState // The sequences that have keys or are suspended.
-	furthest map[engine.SequenceID]sequence.State  // The key of each sequence that is closest to exhaustion.
+	keysLeft map[engine.SequenceID]uint64          // For each sequence with a key that is running low, its remaining values.
+	survey   survey
 }
 
 // located is a sequence with its database.
@@ -52,7 +59,8 @@ func (x *runningServer) addSequences(d *console.Data, q console.Query) {
 		now:           time.Now(),
 		notable:       map[engine.SequenceID]*console.Sequence{},
 		keys:          map[engine.SequenceID]engine.KeyState{},
-		furthest:      map[engine.SequenceID]sequence.State{},
+		keysLeft:      map[engine.SequenceID]uint64{},
+		survey:        x.exhaustion.survey(),
 	}
 
 	suspended := f.addKeys()
@@ -61,6 +69,7 @@ func (x *runningServer) addSequences(d *console.Data, q console.Query) {
 		f.note(located{db, seq}).Offline = consoleOffline(s)
 	})
 	f.addSuspended(suspended)
+	d.Omitted = f.omitted()
 
 	for _, s := range f.notable {
 		d.Sequences = append(d.Sequences, s)
@@ -75,28 +84,68 @@ func (x *runningServer) addSequences(d *console.Data, q console.Query) {
 	}
 }
 
-// addLevels notes the sequences that have a warning, and the most used and the busiest of the others.
+// addLevels notes the first few sequences in each order in which the page can show them.
 func (f *sequenceFinder) addLevels() {
-	busiest := console.Top[*fillLevel]{Max: console.SequencesMax, Compare: func(a, b *fillLevel) int {
+	top := func(compare func(a, b *fillLevel) int) *console.Top[*fillLevel] {
+		return &console.Top[*fillLevel]{Max: console.SequencesMax, Compare: compare}
+	}
+	busiest := top(func(a, b *fillLevel) int {
 		return cmp.Or(cmp.Compare(b.current, a.current), cmp.Compare(b.perSecond, a.perSecond))
-	}}
+	})
+	soonest := top(func(a, b *fillLevel) int { return cmp.Compare(a.lasts, b.lasts) })
+	ahead := top(func(a, b *fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) })
 
-	levels := f.exhaustion.fillLevels()
-	for i := range levels {
-		l := &levels[i]
-		if i < console.SequencesMax || l.nearlyExhausted || l.exhausted || l.Ahead > maxAhead {
+	for i := range f.survey.levels {
+		l := &f.survey.levels[i]
+		if i < console.SequencesMax {
 			f.noteID(l.id)
+		}
+		if l.nearlyExhausted && l.lasts > 0 {
+			soonest.Add(l)
+		}
+		if l.Ahead > maxAhead && f.survey.ahead[l.id] {
+			ahead.Add(l)
 		}
 		busiest.Add(l)
 	}
 
-	for _, l := range busiest.List {
+	for _, l := range slices.Concat(busiest.List, soonest.List, ahead.List) {
 		f.noteID(l.id)
 	}
 }
 
-// addKeys reads the state of all keys. It notes the sequences with the most key memory, and those with a key that is
-// running low. It returns the suspended sequences.
+// omitted counts the warnings of the sequences that have not been noted.
+func (f *sequenceFinder) omitted() console.Omitted {
+	o := console.Omitted{Low: len(f.survey.low), Ahead: len(f.survey.ahead)}
+	for id := range f.notable {
+		if f.survey.low[id] {
+			o.Low--
+		}
+		if f.survey.ahead[id] {
+			o.Ahead--
+		}
+	}
+
+	for id, left := range f.keysLeft {
+		if f.notable[id] != nil {
+			continue
+		}
+
+		if left == 0 {
+			o.ExhaustedKeys++
+		} else {
+			o.LowKeys++
+		}
+		if !f.survey.low[id] {
+			o.Low++
+		}
+	}
+
+	return o
+}
+
+// addKeys reads the state of all keys. It notes the sequences with the most key memory, and a few with a key that is
+// exhausted or running low. It returns the suspended sequences.
 func (f *sequenceFinder) addKeys() (suspended []located) {
 	largest := console.Top[located]{Max: console.SequencesMax, Compare: func(a, b located) int {
 		return cmp.Or(cmp.Compare(f.keys[b.id()].Bytes, f.keys[a.id()].Bytes), a.compare(b))
@@ -119,10 +168,24 @@ func (f *sequenceFinder) addKeys() (suspended []located) {
 		}
 	})
 
-	for _, l := range f.exhaustion.keys.scannedLevels() {
-		f.furthest[l.id] = l.state
-		if l.Ending || l.Left == 0 {
-			f.noteID(l.id)
+	noted := map[bool]int{} // By whether the key is exhausted.
+	for _, scanned := range f.exhaustion.keys.scannedLevels() {
+		if !scanned.Ending && scanned.Left > 0 {
+			continue
+		}
+
+		f.work.Step()
+		l, ok := f.locate(scanned.id)
+		if !ok || f.keys[scanned.id].Keys == 0 {
+			continue
+		}
+
+		room := l.db.RoomOf(l.seq, scanned.state) // The range may have been extended since the keys were scanned.
+		if exhausted := room.Ends && room.Left == 0; exhausted || f.exhaustion.reachedUsedThreshold(room) {
+			f.keysLeft[scanned.id] = room.Left
+			if noted[exhausted]++; noted[exhausted] <= console.SequencesMax {
+				f.note(l)
+			}
 		}
 	}
 
@@ -176,11 +239,16 @@ func (f *sequenceFinder) note(l located) *console.Sequence {
 
 // noteID is like note, but ignores a sequence that has been dropped.
 func (f *sequenceFinder) noteID(id engine.SequenceID) {
-	if db, ok := f.catalog.DatabaseByOID(id.Database); ok {
-		if seq, ok := db.SequenceByOID(id.Sequence); ok {
-			f.note(located{db, seq})
-		}
+	if l, ok := f.locate(id); ok {
+		f.note(l)
 	}
+}
+
+func (f *sequenceFinder) locate(id engine.SequenceID) (l located, ok bool) {
+	if l.db, ok = f.catalog.DatabaseByOID(id.Database); ok {
+		l.seq, ok = l.db.SequenceByOID(id.Sequence)
+	}
+	return l, ok
 }
 
 // describe returns the present state of a sequence.
@@ -191,29 +259,33 @@ func (f *sequenceFinder) describe(found located) *console.Sequence {
 	}
 
 	f.work.Step()
-	use, exact := f.access.member.usage.Get(id)
-	if at, _ := f.node.Replicated(id); !exact || at.Epoch > use.Position.Epoch {
-		use.Position = at
-		exact = false
-	}
+	use, known := f.access.member.usage.Get(id)
+	use.ID = id
+	reserved := f.exhaustion.catchUp(seq, &use, known)
+	cached := seq.Params.Cache > 1 || seq.Order == engine.OrderNode || seq.Offline() > 0
 
+	schema, _ := db.SchemaByOID(seq.Schema)
 	l := f.exhaustion.levelOf(db, seq, &use, f.now.UnixMicro())
 	s := &console.Sequence{
 		Database:   db.Name,
-		Name:       shownName(l.schema, l.name),
-		Kind:       consoleKinds[seq.Values()],
-		Reserved:   !exact,
+		Name:       shownName(schema.Name, seq.Name),
+		Kind:       cmp.Or(consoleKeyKinds[seq.KeyUse()], consoleKinds[seq.Values()]),
+		Reserved:   reserved || cached,
 		Left:       float64(l.Left),
 		Used:       l.Used,
 		PerSecond:  l.current,
 		LastMinute: l.perSecond,
-		LimitedBy:  l.by,
+		LimitedBy:  l.By(db, seq),
 		Ending:     l.nearlyExhausted,
 		Cycle:      !l.Ends,
 		ByClock:    l.ByClock,
 	}
 
 	room := l.Room
+	if seq.KeyUse() != engine.AnyCalls { // The remedy is for a key, which has the same limit.
+		room = db.RoomOf(seq, use.Position.State)
+	}
+
 	s.Remedy = func() (advice, sql string) { return remedy(db, seq, room) }
 	if l.state.IsCalled {
 		s.Last = strconv.FormatInt(l.state.LastValue, 10)
@@ -235,11 +307,7 @@ func (f *sequenceFinder) describeKeys(l located, s *console.Sequence) {
 	s.Keys = keys.Keys
 	s.Requests = keys.Requests
 	s.KeyBytes = keys.Bytes
-	if at, ok := f.furthest[l.id()]; ok && keys.Keys > 0 {
-		room := l.db.RoomOf(l.seq, at) // The range may have been extended since the keys were scanned.
-		s.KeyLow = room.Ends && (room.Left == 0 || f.exhaustion.reachedUsedThreshold(room))
-		s.KeyLeft = room.Left
-	}
+	s.KeyLeft, s.KeyLow = f.keysLeft[l.id()]
 	if c := keys.Missing.Cause(); c != "" {
 		s.Suspended, s.StopsAllCalls = c.Reason(), c.StopsAllCalls()
 		s.KeysInUse = keys.Missing.Keys == engine.KeysNotLoaded
@@ -251,7 +319,9 @@ func (f *sequenceFinder) hasWarning(id engine.SequenceID) bool {
 	if s := f.notable[id]; s != nil {
 		return s.HasWarning()
 	}
-	return f.keys[id].Missing.Cause() != ""
+
+	_, keyLow := f.keysLeft[id]
+	return keyLow || f.survey.low[id] || f.survey.ahead[id] || f.keys[id].Missing.Cause() != ""
 }
 
 // list reads the names of all sequences once, and describes only those on the page.

@@ -3,6 +3,7 @@ package daemon
 import (
 	"strings"
 	"testing"
+	"time"
 	"unicode"
 
 	"seqd/cmd/seqd/daemon/console"
@@ -12,8 +13,18 @@ import (
 func consoleOf(m *member) *runningServer {
 	f, _ := manualMonitor(m)
 	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.reachedUsedThreshold}
-	f.restored = m.node.RestoredFromArchive
 	return &runningServer{node: m.node, access: &access{member: m}, exhaustion: f}
+}
+
+// sequencesNow returns what the console shows once its statistics and scans are up to date.
+func (x *runningServer) sequencesNow(q console.Query) *console.Data {
+	x.access.member.usage.Count(x.node.Uses)
+	x.exhaustion.expires = time.Time{}
+	x.exhaustion.keys.scan(nil)
+
+	d := &console.Data{}
+	x.addSequences(d, q)
+	return d
 }
 
 // TestRemedies runs the statements that the console shows for an exhausted sequence. They must end the warning, must
@@ -31,6 +42,15 @@ func TestRemedies(t *testing.T) {
 	for _, c := range []struct{ name, create, call, noSQL string }{
 		{"MAXVALUE", "CREATE SEQUENCE s AS integer MAXVALUE 9 START 9", next, ""},
 		{"MINVALUE", "CREATE SEQUENCE s AS integer INCREMENT -1 MINVALUE -9 START -9", next, ""},
+		{"MAXVALUE near the type's", `CREATE SEQUENCE s AS integer MAXVALUE 2000000000; SELECT setval('s', 1999999999);
+			CREATE TABLE t (id int DEFAULT nextval('s'))`, insert, ""},
+		{"foreign keys", `CREATE TABLE t (id serial PRIMARY KEY, parent int REFERENCES t); SELECT setval('t_id_seq', 2147483646);
+			CREATE TABLE u (id bigint PRIMARY KEY REFERENCES t); CREATE TABLE v (id int REFERENCES u)`,
+			`INSERT INTO t DEFAULT VALUES; UPDATE t SET parent = id; INSERT INTO u SELECT max(id) FROM t;
+			INSERT INTO v SELECT max(id) FROM u RETURNING id`, ""},
+		{"gapless", "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s MINVALUE 0 MAXVALUE 1 START 1 WITH (keys = gapless)",
+			"SELECT nextval('s', 'a', gen_random_uuid()::text)", ""},
+		{"late time", "CREATE SEQUENCE s WITH (values = time, shift = 22); SELECT setval('s', 9000000000000000000)", next, ""},
 		{"type", "CREATE SEQUENCE s AS smallint START 32767", next, ""},
 		{"descending", "CREATE SEQUENCE s AS smallint INCREMENT -1 START -32768", next, ""},
 		{"serial", "CREATE TABLE t (id serial PRIMARY KEY); SELECT setval('t_id_seq', 2147483646)", insert, ""},
@@ -54,7 +74,7 @@ func TestRemedies(t *testing.T) {
 			"SELECT setval(seqrelid, 32766) FROM pg_sequence",
 			"INSERT INTO " + odd + " DEFAULT VALUES RETURNING *", ""},
 
-		{"bigint", "CREATE SEQUENCE s START 9223372036854775807", next, "cannot be raised"},
+		{"bigint", "CREATE SEQUENCE s START 9223372036854775807", next, "cannot be extended"},
 		{"negative half", "CREATE SEQUENCE s AS integer MINVALUE -2147483648 MAXVALUE -1 START -2147483648;" +
 			"SELECT setval('s', -2)", next, "may be in use"},
 		{"last time",
@@ -74,13 +94,7 @@ func TestRemedies(t *testing.T) {
 
 			x := consoleOf(s.member)
 			warned := func() *console.Sequence {
-				s.member.usage.Count(s.member.node.Uses)
-				x.exhaustion.list = nil
-				x.exhaustion.keys.scan(nil)
-
-				var d console.Data
-				x.addSequences(&d, console.Query{})
-				if row := d.Listing.Rows[0]; row.Ending || row.KeyLow {
+				if row := x.sequencesNow(console.Query{}).Listing.Rows[0]; row.Ending || row.KeyLow {
 					return row
 				}
 				return nil
@@ -101,7 +115,13 @@ func TestRemedies(t *testing.T) {
 			}
 
 			admin.WantCode(sql, "0A000")
+			before := conn.Rows("SELECT max_value FROM pg_sequences").First()
 			conn.Exec(sql)
+			if strings.Contains(sql, "RESTART") && // A few shuffled values would hardly reveal an overlap.
+				conn.Rows("SELECT count(*) FROM pg_sequences WHERE min_value > "+before).First() != "1" {
+				t.Errorf("the new range does not start above %s after %s", before, sql)
+			}
+
 			for range 2 {
 				value := conn.Rows(c.call).First()
 				if seen[value] {
@@ -117,4 +137,21 @@ func TestRemedies(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRemedyWithView checks that a remedy names the view that makes it fail, and that it is one statement.
+func TestRemedyWithView(t *testing.T) {
+	s := startSQL(t)
+	conn := s.connect("postgres")
+	conn.Exec(`CREATE TABLE t (id serial, n int); SELECT setval('t_id_seq', 2147483647);
+		CREATE VIEW ids AS SELECT id FROM t; CREATE VIEW other AS SELECT n FROM t`)
+
+	advice, sql := consoleOf(s.member).sequencesNow(console.Query{}).Listing.Rows[0].Remedy()
+	if !strings.Contains(advice, ": postgres.public.ids. ") || !strings.HasPrefix(sql, "DO $$") {
+		t.Errorf("unexpected remedy %q, %q", advice, sql)
+	}
+
+	conn.WantCode(sql, "0A000")
+	conn.WantCode("SELECT nextval('t_id_seq')", "2200H")
+	conn.Exec("DROP VIEW ids;" + sql + "INSERT INTO t DEFAULT VALUES")
 }

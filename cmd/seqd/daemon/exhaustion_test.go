@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"math"
 	"reflect"
 	"runtime"
 	"slices"
@@ -27,17 +28,19 @@ func TestExhaustionWarnings(t *testing.T) {
 	var uses []engine.SequenceUse
 	for seq := range db.Sequences {
 		uses = append(uses, engine.SequenceUse{
-			ID:    engine.SequenceID{Database: db.OID, Sequence: seq.OID},
-			Since: 1,
-			Day:   1,
+			ID:       engine.SequenceID{Database: db.OID, Sequence: seq.OID},
+			Since:    1,
+			Position: engine.Position{Epoch: math.MaxInt64},
+			Day:      1,
 		})
 	}
 
 	var log bytes.Buffer
 	f := &exhaustionMonitor{
-		uses:    func(engine.OID) []engine.SequenceUse { return uses },
-		catalog: func() *engine.Catalog { return catalog },
-		leads:   func() bool { return true },
+		uses:       func(engine.OID) []engine.SequenceUse { return uses },
+		catalog:    func() *engine.Catalog { return catalog },
+		replicated: s.member.node.Replicated,
+		leads:      func() bool { return true },
 		warned: func(id engine.SequenceID, left uint64) {
 			for i := range uses {
 				if uses[i].ID == id {
@@ -55,7 +58,7 @@ func TestExhaustionWarnings(t *testing.T) {
 		for i, v := range []int64{first, second} {
 			uses[i].Position.State = sequence.State{LastValue: v, IsCalled: true}
 		}
-		f.at = time.Time{}
+		f.expires = time.Time{}
 		f.warn()
 		return strings.Count(log.String(), `msg="sequence is `)
 	}
@@ -93,7 +96,8 @@ func TestExhaustionWarnings(t *testing.T) {
 // TestManyNearlyExhausted checks that the metrics include every nearly exhausted sequence, even if there are many
 // and they are idle. Exhausted sequences come first.
 func TestManyNearlyExhausted(t *testing.T) {
-	f := &exhaustionMonitor{leads: func() bool { return true }, at: time.Now()}
+	f := &exhaustionMonitor{leads: func() bool { return true }, expires: time.Now().Add(time.Hour)}
+	f.last.ending = 40
 	for i := range 40 {
 		l := fillLevel{
 			Outlook:         engine.Outlook{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}},
@@ -102,7 +106,8 @@ func TestManyNearlyExhausted(t *testing.T) {
 		}
 		l.id.Sequence = engine.OID(i)
 		l.seq = &engine.Sequence{}
-		f.list = append(f.list, l)
+		l.schemaName = &schemaName{}
+		f.last.levels = append(f.last.levels, l)
 	}
 
 	list, ending := f.metrics()
@@ -114,9 +119,9 @@ func TestManyNearlyExhausted(t *testing.T) {
 func TestScrapeDoesNotCopyTheList(t *testing.T) {
 	const count = 10_000
 	f := &exhaustionMonitor{
-		leads: func() bool { return true },
-		at:    time.Now().Add(time.Hour), // The list does not expire.
-		list:  slices.Repeat([]fillLevel{{seq: &engine.Sequence{}}}, count),
+		leads:   func() bool { return true },
+		expires: time.Now().Add(time.Hour),
+		last:    survey{levels: slices.Repeat([]fillLevel{{seq: &engine.Sequence{}, schemaName: &schemaName{}}}, count)},
 	}
 
 	var before, after runtime.MemStats
@@ -133,16 +138,18 @@ func TestScrapeDoesNotCopyTheList(t *testing.T) {
 func manualMonitor(m *member) (*exhaustionMonitor, *bytes.Buffer) {
 	log := &bytes.Buffer{}
 	return &exhaustionMonitor{
-		uses:    m.usage.List,
-		catalog: m.node.Catalog,
-		leads:   m.node.Serving,
-		warned:  m.usage.Warned,
-		used:    0.8,
-		log:     slog.New(slog.NewTextHandler(log, nil)),
+		uses:       m.usage.List,
+		catalog:    m.node.Catalog,
+		leads:      m.node.Serving,
+		warned:     m.recordWarning,
+		replicated: m.node.Replicated,
+		restored:   m.node.RestoredFromArchive,
+		used:       0.8,
+		log:        slog.New(slog.NewTextHandler(log, nil)),
 	}, log
 }
 
-// TestUnusedSequencesNearExhaustion checks that successive sweeps find sequences on which nextval was never called,
+// TestUnusedSequencesNearExhaustion checks that a survey finds sequences on which nextval was never called,
 // and that many of them do not flood the log.
 func TestUnusedSequencesNearExhaustion(t *testing.T) {
 	s := startSQL(t)
@@ -153,15 +160,12 @@ func TestUnusedSequencesNearExhaustion(t *testing.T) {
 
 	answers(t, s.connect("postgres"), []answer{{sql, "90"}})
 	f, log := manualMonitor(s.member)
-	for _, want := range []int{29, 50, 50} {
-		f.sweep(s.member, 30)
-		if _, ending := f.metrics(); ending != want || len(f.list) != want {
-			t.Errorf("%d of %d end soon, want %d", ending, len(f.list), want)
-		}
+	if list, ending := f.metrics(); ending != 50 || len(list) != 50 {
+		t.Errorf("%d of %d are nearly exhausted, want 50", ending, len(list))
 	}
 
 	for range 2 {
-		f.at = time.Time{}
+		f.expires = time.Time{}
 		f.warn()
 	}
 
@@ -178,7 +182,7 @@ func TestCycleSortsLast(t *testing.T) {
 	})
 
 	f, _ := manualMonitor(s.member)
-	if last := f.leaderFillLevels()[1].name; last != "laps" {
+	if last := f.survey().levels[1].seq.Name; last != "laps" {
 		t.Errorf("the least exhausted sequence is %s, want laps", last)
 	}
 }

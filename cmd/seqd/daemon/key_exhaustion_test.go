@@ -77,7 +77,7 @@ func TestConsoleOfFollowerShowsExhaustedKey(t *testing.T) {
 	srv, _, m := startMember(t)
 	connect(t, srv).ask(simple(t, `CREATE EXTENSION seqd_keys; CREATE SEQUENCE seats MAXVALUE 3; CREATE SEQUENCE roomy;
 		INSERT INTO sequence_keys VALUES ('seats', 'a', 3), ('roomy', 'a', 3)`), 1)
-	f := &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog}
+	f := &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog, replicated: m.node.Replicated}
 	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.reachedUsedThreshold}
 	f.keys.scan(nil)
 

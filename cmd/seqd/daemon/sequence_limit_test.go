@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -233,7 +234,7 @@ func TestSequenceStateIsRealistic(t *testing.T) {
 				}
 
 				s.member.usage.Count(s.member.node.Uses)
-				monitor.list = nil
+				monitor.expires = time.Time{}
 				monitor.metrics()
 
 				counted := engine.SequenceStateBytes(count) + definitions() - definitionsBefore

@@ -263,9 +263,13 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 
 	for _, x := range sequences {
+		emit(rateDesc, x.PerSecond, x.Database, x.Schema, x.Name)
+		if x.KeysOnly {
+			continue
+		}
+
 		emit(usedDesc, x.Used, x.Database, x.Schema, x.Name)
 		emit(leftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
-		emit(rateDesc, x.PerSecond, x.Database, x.Schema, x.Name)
 		emit(endingDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
 
 		if x.TimeOrdered {

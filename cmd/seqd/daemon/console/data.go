@@ -25,9 +25,10 @@ type Data struct {
 	Archive                    Archive
 	Hold                       bool // The operator has not ended the hold of a restore or a recovery.
 
-	// Sequences has the notable sequences, in any order: all that have a warning or the option offline, and the most
-	// used, the busiest and the largest ones. It has only some of the suspended ones; see Sequence.SuspendedAlike.
+	// Sequences has the notable sequences, in any order: all that have the option offline, and the most urgent, the
+	// busiest and the largest ones. It has only some of the suspended ones; see Sequence.SuspendedAlike.
 	Sequences []*Sequence
+	Omitted   Omitted
 	Defined   int     // Total number of sequences.
 	Listing   Listing // The result of the Query. For the overview, it is set only if all sequences fit on one page.
 	Blocks    []Block // The largest comes first.
@@ -37,6 +38,13 @@ type Data struct {
 	// Psql is a psql command that connects to this server.
 	Psql   string
 	Events []Event
+}
+
+// Omitted counts the sequences that have a warning, and that Data.Sequences does not contain.
+type Omitted struct {
+	Low                    int // The sequence or one of its keys is exhausted or running low.
+	ExhaustedKeys, LowKeys int
+	Ahead                  int
 }
 
 // name returns the ID of a node, followed by its cluster address if that is known.
@@ -80,10 +88,10 @@ type Sequence struct {
 	Database, Name string
 	Kind           Kind
 	Last           string  // The sequence's own position; "" if it is unused.
-	Reserved       bool    // Last comes from the Raft log, so it can include values that no client has received.
+	Reserved       bool    // Last can include reserved or cached values that no client has received.
 	Left           float64 // Number of values left.
 	Used           float64 // Fraction of the values that is used, from 0 to 1.
-	PerSecond      float64 // The rate of the last few seconds.
+	PerSecond      float64 // See engine.SequenceUse.RecentRate.
 	LastMinute     float64 // The rate of about the last minute.
 	LimitedBy      string  // MAXVALUE, MINVALUE or a column.
 	// Predicted time of exhaustion, using the average rate of the last day; zero if there is no prediction.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"seqd/raftfsm/hold"
 )
 
 // field is an attribute of a log message.
@@ -22,7 +24,7 @@ var headlines = map[string]string{
 	"serving as leader":       "this node is serving as the leader of term {term}",
 	"stepping down as leader": "this node is stepping down as the leader of term {term}",
 	"failover completed":      "this node has taken over from the leader {previous_leader} at {address}",
-	onHold:                    "the cluster was put on hold after a restore or a recovery",
+	hold.ActiveMessage:        "the cluster was put on hold after a restore or a recovery",
 	"cluster unavailable":     "this node cannot serve clients",
 	"cluster available again": "this node can serve clients again after {after}",
 	"replicas match":          "this node has the same data as node {node}, as of Raft log entry {index}",

@@ -18,6 +18,8 @@ const (
 	Plain Kind = iota
 	TimeOrdered
 	Shuffled
+	PerKey  // The option keys=counters.
+	Gapless // The option keys=gapless.
 )
 
 // kindName returns the name under which the manual describes the sequence's kind.
@@ -27,19 +29,26 @@ func (s *Sequence) kindName() string {
 		return "time-ordered"
 	case s.Kind == Shuffled:
 		return "shuffled"
-	case s.Keys > 0:
+	case s.Kind == Gapless:
+		return "gapless"
+	case s.Kind == PerKey, s.Keys > 0:
 		return "per key"
 	}
 
 	return "plain"
 }
 
-// keysOnly reports whether the sequence has keys and does not use its own position.
-func (s *Sequence) keysOnly() bool { return s.Keys > 0 && s.Last == "" && !s.Ending }
+// requiresKey reports whether the option keys prevents all use of the sequence's own position.
+func (s *Sequence) requiresKey() bool { return s.Kind == PerKey || s.Kind == Gapless }
+
+// keysOnly reports whether the sequence is used with keys, and does not use its own position.
+func (s *Sequence) keysOnly() bool {
+	return s.requiresKey() || (s.Keys > 0 && s.Last == "" && !s.Ending)
+}
 
 // stopsClients reports whether the sequence is suspended for a kind of call that clients are known to make.
 func (s *Sequence) stopsClients() bool {
-	return s.Suspended != "" && (s.Keys > 0 || s.KeysInUse || s.StopsAllCalls)
+	return s.Suspended != "" && (s.Keys > 0 || s.KeysInUse || s.requiresKey() || s.StopsAllCalls)
 }
 
 // keyExhausted reports whether a key of the sequence has no values left.
@@ -135,33 +144,45 @@ func keyProblems(d *Data) (all []problem) {
 		}
 	}
 
-	add := func(g group, state, says, effect string) {
-		if g.size > 0 {
-			advice, sql := g.first.remedy()
-			all = append(all, problem{
-				state: state,
-				says:  g.says("has", "have") + says,
-				more:  effect + "To find the key, query sequence_keys. " + advice,
-				sql:   sql,
-			})
+	add := func(g group, omitted int, state, key, effect string) {
+		if g.size == 0 {
+			return
 		}
+
+		g.size += int64(omitted)
+		steps := "To find the key, query sequence_keys. "
+		if g.size > 1 {
+			steps = "To find the keys, query sequence_keys. The following applies to sequence " + visible(g.first.Name) + ". "
+		}
+
+		advice, sql := g.first.remedy()
+		all = append(all, problem{
+			state: state,
+			says:  g.says("has", "each have") + key,
+			more:  effect + steps + advice,
+			sql:   sql,
+		})
 	}
 
-	add(exhausted, bad, " an exhausted key", "Calls of nextval with that key fail. ")
-	add(low, warn, " a key that is running low", "")
+	add(exhausted, d.Omitted.ExhaustedKeys, bad, " an exhausted key", "Calls of nextval with an exhausted key fail. ")
+	add(low, d.Omitted.LowKeys, warn, " a key that is running low", "")
 	return all
 }
 
-// kindProblems returns the summary's entries for a hold, and for sequences that are suspended or ahead of the clock.
+// holdProblems returns the summary's entry for a hold.
+func holdProblems(d *Data) []problem {
+	if !d.Hold {
+		return nil
+	}
+	return []problem{newProblem(bad, "The cluster is on hold after a restore or a recovery",
+		"New sequences are held too. To serve again, "+hold.Remedy+".")}
+}
+
+// kindProblems returns the summary's entries for sequences that are suspended or ahead of the clock.
 func kindProblems(d *Data) (all []problem) {
 	type suspension struct {
 		stopsClients bool
 		reason       string
-	}
-
-	if d.Hold {
-		all = append(all, newProblem(warn, "The cluster is on hold after a restore or a recovery",
-			"New sequences are held too. To serve again, "+hold.Remedy+"."))
 	}
 
 	var ahead group
@@ -202,6 +223,7 @@ func kindProblems(d *Data) (all []problem) {
 	}
 
 	if ahead.size > 0 {
+		ahead.size += int64(d.Omitted.Ahead)
 		all = append(all, newProblem(warn, ahead.are()+" ahead of the clock",
 			"Values are still unique, but encode a time up to "+long(ahead.first.Ahead)+
 				" in the future. Check the clocks and recent setval calls."))

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,7 @@ func kinds() *Data {
 		{Database: "chat", Name: "messages", Left: 9e18, PerSecond: 4100, Keys: 10_000_000, KeyBytes: 300 << 20},
 		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500,
 			Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
+		{Database: "shop", Name: "invoices", Kind: Gapless},
 		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: "Why."},
 	}
 
@@ -48,6 +50,7 @@ func TestRowsOfEachKind(t *testing.T) {
 		evil + " per key " + evil +
 			" 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail. Why.",
 		"Sequence " + evil + " in database " + evil + " is suspended",
+		"invoices gapless shop 0 per second separate for each key",
 		"Key memory 310 MiB of 1 GiB",
 		"Offline time 9 min on this node",
 	} {
@@ -103,10 +106,23 @@ func TestKindsAmongManySequences(t *testing.T) {
 		}, Query{}, rates{})
 		listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" })
 		if v.State != c.state || v.Headline != c.headline || !listed ||
-			len(v.Sequences) > 3*SequencesMax || len(v.Details) > 3 {
+			len(v.Sequences) > 3*SequencesMax || len(v.Details) > 4 {
 			t.Errorf("want %q, got %s %q %q, %d rows, listed: %v",
 				c.headline, v.State, v.Headline, v.Details, len(v.Sequences), listed)
 		}
+	}
+}
+
+// TestSummaryOrder checks that a hold has the headline, and that the total follows and counts the warnings about keys.
+func TestSummaryOrder(t *testing.T) {
+	d := &Data{Now: now, Leader: "a", Hold: true, Omitted: Omitted{Low: 70, LowKeys: 59}, Sequences: []*Sequence{
+		{Name: "s", Last: "9", Ending: true},
+		{Name: "k", Left: 9, Keys: 1, KeyLow: true, KeyLeft: 1},
+	}}
+
+	const want = `^The cluster is on hold .* s in .* is exhausted.* and 59 others each have a key .* In total, 72 `
+	if text := summaryOf(d); !regexp.MustCompile(want).MatchString(text) {
+		t.Error(text)
 	}
 }
 

@@ -2,8 +2,11 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"seqd/protocol/phrase"
 )
 
 type nodeRow struct{ ID, Address, Role, State, Says, About string }
@@ -69,19 +72,21 @@ func (d *Data) lastBackup() string {
 		}
 	}
 
-	text := "Last backup: none."
-	if at := newest.Backup; !at.IsZero() {
-		text = "Last backup: " + span(d.Now.Sub(at)) + " ago, on " + newest.ID +
+	slices.Sort(unknown)
+	silent := phrase.List(unknown, " or ")
+	switch at := newest.Backup; {
+	case !at.IsZero():
+		text := "Last backup: " + span(d.Now.Sub(at)) + " ago, on " + newest.ID +
 			" (" + at.UTC().Format(time.DateTime) + " UTC)."
-	} else if len(unknown) > 0 {
-		text = "Last backup: none known."
+		if len(unknown) > 0 {
+			text += " There is no report from " + silent + "."
+		}
+		return text
+	case len(unknown) > 0:
+		return "Last backup: unknown, because there is no report from " + silent + "."
 	}
 
-	if len(unknown) > 0 {
-		text += " The backups of " + strings.Join(unknown, " and ") + " are unknown."
-	}
-
-	return text
+	return "Last backup: none."
 }
 
 func newNodeRow(d *Data, n Node) nodeRow {

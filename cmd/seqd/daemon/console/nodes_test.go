@@ -43,8 +43,8 @@ func TestLastBackup(t *testing.T) {
 	newer := Node{ID: "c", BackupKnown: true, Backup: now.Add(-3 * time.Hour)}
 	for want, nodes := range map[string][]Node{
 		"Last backup: none.": {none},
-		"Last backup: 3 hours ago, on c (2026-12-01 11:03:12 UTC).": {none, newer, older},
-		"Last backup: none known. The backups of d are unknown.":    {none, {ID: "d"}},
+		"Last backup: 3 hours ago, on c (2026-12-01 11:03:12 UTC).":     {none, newer, older},
+		"Last backup: unknown, because there is no report from d or e.": {none, {ID: "e"}, {ID: "d"}},
 	} {
 		if got := (&Data{Now: now, Nodes: nodes}).lastBackup(); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -189,7 +189,7 @@ func (s *Sequence) horizon(now time.Time) float64 {
 }
 
 // exhausted reports whether the sequence has no values left and does not cycle.
-func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
+func (s *Sequence) exhausted() bool { return !s.Cycle && !s.requiresKey() && s.Left < 1 }
 
 // secondsToExhaustion predicts the number of seconds until the sequence is exhausted, or returns +Inf if it cannot. It
 // uses the rate of the last minute or, for an idle sequence, the average rate of the last day. The second result is a

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"seqd/raftfsm/hold"
 )
 
 // ringMax is the number of events that a Ring keeps. A new event replaces the oldest.
@@ -46,10 +48,7 @@ var resolves = map[string]string{
 	"node is reachable again": "node is unreachable",
 }
 
-const (
-	notReady = "not ready yet"
-	onHold   = "the cluster is on hold after a restore or a recovery"
-)
+const notReady = "not ready yet"
 
 // Ready records that the server has begun to accept clients.
 func (r *Ring) Ready(now time.Time) {
@@ -104,7 +103,7 @@ func (r *Ring) add(e Event) {
 	}
 
 	for i := range r.events {
-		if e.message == "the hold has ended" && r.events[i].message == onHold {
+		if e.message == hold.EndedMessage && r.events[i].message == hold.ActiveMessage {
 			r.events[i].Details = "" // The effect and the remedy no longer apply.
 		}
 	}

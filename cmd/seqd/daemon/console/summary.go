@@ -112,8 +112,8 @@ func problems(d *Data, v *page) (all []problem) {
 		add(warn, "The nodes have found a difference between their data", sentence(peer.DifferenceRemedy))
 	}
 
-	return slices.Concat(all, v.blockProblems(), exhaustionProblems(d), d.Archive.problems(), keyProblems(d),
-		kindProblems(d), v.offline.problems(), shortages(d))
+	return slices.Concat(holdProblems(d), all, v.blockProblems(), exhaustionProblems(d), keyProblems(d),
+		exhaustionTotal(d), d.Archive.problems(), kindProblems(d), v.offline.problems(), shortages(d))
 }
 
 // exhaustionProblems returns the summary's entries for sequences that are exhausted or running low.
@@ -123,10 +123,8 @@ func exhaustionProblems(d *Data) (all []problem) {
 		return cmp.Or(severity(b.exhaustionState(d.Now))-severity(a.exhaustionState(d.Now)), urgency(a, b))
 	}}
 
-	low := 0
 	for _, s := range d.Sequences {
 		if s.exhaustionState(d.Now) != good {
-			low++
 			named.Add(s)
 		}
 	}
@@ -148,15 +146,27 @@ func exhaustionProblems(d *Data) (all []problem) {
 		})
 	}
 
-	if low > namedMax {
-		all = append(all, problem{
-			state: warn,
-			says:  "In total, " + count(float64(low)) + " sequences are running low or exhausted",
-			link:  warningsLink,
-		})
+	return all
+}
+
+// exhaustionTotal returns an entry that counts the sequences of exhaustionProblems and keyProblems, if there are many.
+func exhaustionTotal(d *Data) []problem {
+	low := d.Omitted.Low
+	for _, s := range d.Sequences {
+		if s.KeyLow || s.exhaustionState(d.Now) != good {
+			low++
+		}
 	}
 
-	return all
+	if low <= namedMax {
+		return nil
+	}
+
+	return []problem{{
+		state: warn,
+		says:  "In total, " + count(float64(low)) + " sequences are running low or exhausted",
+		link:  warningsLink,
+	}}
 }
 
 func nearlyFull(used, limit int64) bool {

@@ -14,19 +14,19 @@ const (
 	WaitsMax  = 5
 )
 
-// blockedAfter is how long a session must wait before it counts as blocked. Shorter waits are part of normal work.
-const blockedAfter = time.Second
+// BlockedAfter is how long a session must wait before it counts as blocked. Shorter waits are part of normal work.
+const BlockedAfter = time.Second
 
 // queryMax is the maximum length of a query on the page, in bytes.
 const queryMax = 200
 
 // Block describes the sessions that wait for one session, directly or through others.
 type Block struct {
-	Root     Session // Holds a lock, and is not waiting for one. Its PID is 0 if there is no such session.
+	Root     Session // Has held a lock for BlockedAfter, and is not waiting for one. Its PID is 0 if there is none.
 	Holds    string  // The lock of Root, as the object of a sentence.
 	Shared   bool    // Other sessions hold that lock too.
 	Deadlock bool    // The sessions wait for each other.
-	Blocked  int     // Number of waiting sessions.
+	Blocked  int     // Number of sessions that have waited for BlockedAfter.
 	Waits    []Wait  // The oldest waits, at least one.
 }
 
@@ -77,10 +77,6 @@ func sessionsAre(n int, noun string) string {
 func (v *page) addBlocks(blocks []Block) {
 	for i := range blocks {
 		b := &blocks[i]
-		if b.Waits[0].Since < blockedAfter {
-			continue
-		}
-
 		v.blocked += b.Blocked
 		if len(v.Blocks) < blocksMax {
 			v.Blocks = append(v.Blocks, newBlockRow(b))
@@ -136,13 +132,15 @@ func newBlockRow(b *Block) blockRow {
 		v.Root = "seqd resolves it by canceling a statement."
 		return v
 	case root.PID == 0:
-		v.Root = "The blocking session is unknown."
+		v.Headline += " by lock contention"
+		v.Root = "The longest wait is for " + visible(b.Waits[0].For) +
+			". Sessions are taking turns, and none was seen to keep the lock for over a second."
 		return v
 	}
 
 	v.Headline += " by session " + root.name()
 	v.Query = shorten(root.Query, queryMax)
-	v.Root = "It holds " + visible(b.Holds) + root.describe() + "."
+	v.Root = "It holds " + visible(b.Holds) + "." + root.describe()
 	if b.Shared {
 		v.Root += " Other sessions hold that lock too."
 	}
@@ -160,16 +158,16 @@ func newBlockRow(b *Block) blockRow {
 	return v
 }
 
-// describe continues a sentence about the lock that the session holds.
+// describe returns sentences about the session, each with a leading space.
 func (s *Session) describe() string {
 	if s.State == "" {
 		return ""
 	}
 
-	text := " in database " + visible(s.Database) + " as role " + cmp.Or(visible(s.Role), "unknown") +
-		", and has been " + s.State + " for " + span(s.InState)
+	text := " The session belongs to role " + cmp.Or(visible(s.Role), "unknown") + " in database " +
+		visible(s.Database) + ", and has been " + s.State + " for " + span(s.InState) + "."
 	if s.InTransaction && span(s.Transaction) != span(s.InState) {
-		text += ". Its transaction began " + span(s.Transaction) + " ago"
+		text += " Its transaction began " + span(s.Transaction) + " ago."
 	}
 
 	return text

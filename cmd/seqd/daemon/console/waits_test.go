@@ -17,13 +17,12 @@ func TestBlockedSessions(t *testing.T) {
 		terminate bool
 	}{
 		{Block{Root: idle, Holds: "advisory lock 42", Blocked: 1, Waits: waits},
-			"1 session is blocked by session 1 (cron) It holds advisory lock 42 in database shop as role joe, and has been idle for 60 s. To", true},
+			"1 session is blocked by session 1 (cron) It holds advisory lock 42. The session belongs to role joe in database shop, and has been idle for 60 s. To", true},
 		{Block{Root: idle, Shared: true, Blocked: 40, Waits: waits}, "Other sessions hold that lock too.", true},
 		{Block{Root: offline, Blocked: 1, Waits: waits}, "itself waiting, with the wait event OfflineLease", false},
 		{Block{Root: Session{PID: 1}, Blocked: 1, Waits: waits}, "its node is unreachable", false},
 		{Block{Deadlock: true, Blocked: 2, Waits: waits}, "2 sessions are blocked by a deadlock", false},
-		{Block{Blocked: 1, Waits: waits}, "The blocking session is unknown.", false},
-		{Block{Root: idle, Blocked: 1, Waits: []Wait{{Since: time.Second / 2}}}, "Healthy", false},
+		{Block{Blocked: 1, Waits: waits}, "blocked by lock contention The longest wait is for advisory lock 42.", false},
 	} {
 		d := &Data{Now: now, Leader: "a", Blocks: []Block{c.block}}
 		page := fetch(t, served(t, func() *Data { return d }).URL)

@@ -13,7 +13,7 @@ type Group struct {
 	// Root is the process ID of a session that holds a lock and is not waiting for one. It is 0 if the waits lead to no
 	// such session.
 	Root     int32
-	Held     query.Lock   // A request that waits for Root itself.
+	Held     query.Lock   // The oldest request that waits for Root itself.
 	Shared   bool         // Another session blocks such a request too.
 	Deadlock bool         // The waits lead to a cycle.
 	Waits    []query.Lock // The requests, oldest first.
@@ -43,6 +43,31 @@ func ByRoot(locks []query.Lock) (groups []Group) {
 
 	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Compare(len(b.Waits), len(a.Waits)) })
 	return groups
+}
+
+// Confirm clears the Root and Deadlock of each group whose cause was not there in an earlier reading, which began at the
+// given time, in Unix microseconds.
+//
+// One reading cannot tell a session that keeps a lock from one whose turn has just come. Its rows are also not read at
+// the same instant. But locks are granted in order, so a root has not released its lock if it blocks a request that was
+// already waiting when the root held that lock before.
+func Confirm(groups, earlier []Group, began int64) {
+	type cause struct {
+		end
+		lock object
+	}
+
+	causeOf := func(g *Group) cause { return cause{end{g.Root, g.Deadlock}, objectOf(&g.Held)} }
+	before := map[cause]bool{}
+	for i := range earlier {
+		before[causeOf(&earlier[i])] = true
+	}
+
+	for i := range groups {
+		if g := &groups[i]; !before[causeOf(g)] || max(g.Held.WaitStart, g.Waits[0].WaitStart) > began {
+			*g = Group{Waits: g.Waits}
+		}
+	}
 }
 
 // edge leads from a waiting session to a session that blocks it, or to 0 if there is none.

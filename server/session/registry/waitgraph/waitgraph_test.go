@@ -85,3 +85,24 @@ func TestLongQueue(t *testing.T) {
 		t.Errorf("%d groups", len(groups))
 	}
 }
+
+func TestConfirm(t *testing.T) {
+	const began = 5
+	earlier := ByRoot([]query.Lock{holds(1, 7, alter), wants(2, 7, alter), wants(3, 7, alter)})
+	for name, c := range map[string]struct {
+		locks []query.Lock
+		root  int32
+	}{
+		"the same holder":      {[]query.Lock{holds(1, 7, alter), wants(3, 7, alter)}, 1},
+		"the next one's turn":  {[]query.Lock{holds(2, 7, alter), wants(3, 7, alter)}, 0},
+		"its own second turn":  {[]query.Lock{holds(1, 7, alter), wants(began+1, 7, alter)}, 0},
+		"another lock":         {[]query.Lock{holds(1, 8, alter), wants(3, 8, alter)}, 0},
+		"an apparent deadlock": {[]query.Lock{wantsRow(2, 3), wantsRow(3, 2)}, 0},
+	} {
+		groups := ByRoot(c.locks)
+		Confirm(groups, earlier, began)
+		if g := groups[0]; g.Root != c.root || g.Deadlock {
+			t.Errorf("%s: got %+v, want the root %d", name, g, c.root)
+		}
+	}
+}

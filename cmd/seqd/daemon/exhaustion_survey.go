@@ -1,0 +1,170 @@
+package daemon
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/oneproc"
+)
+
+// The usage statistics contain only some of the sequences on which nextval was called. But setval, ALTER SEQUENCE, a
+// dump or a restore can leave any sequence close to exhaustion. A survey therefore reads every sequence. Each node makes
+// its own, when the console, a scrape or the periodic check asks for one.
+
+// A survey is reused for surveyPause times its CPU time, and for at least surveyInterval.
+const (
+	surveyInterval = 2 * time.Second
+	surveyPause    = 30
+)
+
+// settleInterval is how long the statistics of a newly used sequence may take to reach a follower.
+const settleInterval = 2 * time.Second
+
+// survey describes how close all sequences are to exhaustion. It is never modified.
+type survey struct {
+	// levels has the sequences that have statistics, and the most urgent of the others that have a warning. It is
+	// sorted by mostUsedFirst.
+	levels []fillLevel
+	low    map[engine.SequenceID]bool // All sequences that are exhausted or have passed a warning threshold.
+	ahead  map[engine.SequenceID]bool // All sequences that are too far ahead of the clock.
+	ending int                        // Number of sequences that have passed a warning threshold.
+}
+
+// survey returns a recent survey.
+func (f *exhaustionMonitor) survey() survey {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if began := time.Now(); began.After(f.expires) {
+		var work oneproc.Background
+		f.last = f.readAll(&work)
+		f.expires = time.Now().Add(max(surveyInterval, surveyPause*(time.Since(began)-work.Slept())))
+	}
+
+	return f.last
+}
+
+// readAll makes a survey.
+func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
+	uses := f.uses(0)
+	useOf := make(map[engine.SequenceID]*engine.SequenceUse, len(uses))
+	for i := range uses {
+		work.Step()
+		useOf[uses[i].ID] = &uses[i]
+	}
+
+	s := survey{
+		levels: make([]fillLevel, 0, len(uses)),
+		low:    map[engine.SequenceID]bool{},
+		ahead:  map[engine.SequenceID]bool{},
+	}
+	low, ahead := shortlist{order: mostUsedFirst}, shortlist{order: furthestAheadFirst}
+	now := time.Now().UnixMicro()
+	seen := 0
+	for db := range f.catalog().Databases {
+		schemas := map[engine.OID]*schemaName{}
+		for seq := range db.Sequences {
+			if seen++; seen%16 == 0 {
+				work.Step()
+			}
+
+			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+			u, known := useOf[id]
+			if !known {
+				u = &engine.SequenceUse{ID: id}
+			}
+			f.catchUp(seq, u, known)
+
+			if schemas[seq.Schema] == nil {
+				schema, _ := db.SchemaByOID(seq.Schema)
+				schemas[seq.Schema] = &schemaName{db.Name, schema.Name}
+			}
+
+			l := f.levelOf(db, seq, u, now)
+			l.schemaName = schemas[seq.Schema]
+			isLow, isAhead := s.count(&l), f.tooFarAhead(&l)
+			if isAhead {
+				s.ahead[id] = true
+			}
+
+			switch {
+			case known:
+				s.levels = append(s.levels, l)
+			case isLow:
+				low.add(l)
+			case isAhead:
+				ahead.add(l)
+			}
+		}
+	}
+
+	s.levels = slices.Concat(s.levels, low.first(), ahead.first())
+	slices.SortFunc(s.levels, func(a, b fillLevel) int {
+		if seen++; seen%64 == 0 {
+			work.Step()
+		}
+		return mostUsedFirst(a, b)
+	})
+
+	return s
+}
+
+// count records whether a sequence is exhausted or has passed a warning threshold, and reports that.
+func (s *survey) count(l *fillLevel) (low bool) {
+	if l.nearlyExhausted {
+		s.ending++
+	}
+	if low = l.nearlyExhausted || l.exhausted; low {
+		s.low[l.id] = true
+	}
+	return low
+}
+
+// catchUp sets the position in u to the replicated one, if the statistics are missing or older. It reports whether it
+// has done so.
+//
+// It ignores a recent reservation, for which statistics are about to arrive. The first reservation of a small sequence
+// covers all its values, and would cause a false alarm.
+func (f *exhaustionMonitor) catchUp(seq *engine.Sequence, u *engine.SequenceUse, known bool) bool {
+	at, ok := f.replicated(u.ID)
+	if known && at.Epoch <= u.Position.Epoch {
+		return false
+	}
+
+	if !ok || at.Serial > max(at.Epoch, f.settled.Load()) {
+		if !known {
+			u.Position.State = sequence.State{LastValue: seq.Params.Start}
+		}
+		return false
+	}
+
+	u.Position = at
+	return true
+}
+
+func mostUsedFirst(a, b fillLevel) int {
+	return cmp.Or(cmp.Compare(b.usedFraction(), a.usedFraction()), cmp.Compare(a.Left, b.Left),
+		cmp.Compare(a.id.Database, b.id.Database), cmp.Compare(a.id.Sequence, b.id.Sequence))
+}
+
+func furthestAheadFirst(a, b fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) }
+
+// shortlist keeps the first shownEnding of any number of levels.
+type shortlist struct {
+	order  func(a, b fillLevel) int
+	levels []fillLevel
+}
+
+func (s *shortlist) add(l fillLevel) {
+	if s.levels = append(s.levels, l); len(s.levels) == 2*shownEnding {
+		s.levels = s.first()
+	}
+}
+
+func (s *shortlist) first() []fillLevel {
+	slices.SortFunc(s.levels, s.order)
+	return s.levels[:min(len(s.levels), shownEnding)]
+}
