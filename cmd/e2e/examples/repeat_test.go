@@ -138,7 +138,9 @@ func TestNegativeIDsAfterEarlierStatement(t *testing.T) {
 
 // TestDescendingToBigint adapts the runbook's last statement as its table says for a descending sequence.
 func TestDescendingToBigint(t *testing.T) {
-	r := rehearse(t, restart{negativeIDs.page, negativeIDs.heading, "orders", "AS integer INCREMENT -1 MINVALUE 1 MAXVALUE 9"})
+	descending := negativeIDs
+	descending.options = "AS integer INCREMENT -1 MINVALUE 1 MAXVALUE 9"
+	r := rehearse(t, descending)
 	r.takeID()
 
 	toBigint := manual.Code(t, negativeIDs.page, negativeIDs.heading)[1]

@@ -33,7 +33,7 @@ type sequenceFinder struct {
 	work     oneproc.Background
 	notable  map[engine.SequenceID]*console.Sequence
 	keys     map[engine.SequenceID]engine.KeyState // The sequences that have keys or are suspended.
-	keysLeft map[engine.SequenceID]uint64          // For each sequence with a key that is running low, its remaining values.
+	keysLeft map[engine.SequenceID]uint64          // Values left for a key, if it is running low.
 	survey   survey
 }
 

@@ -54,7 +54,8 @@ func timeOrderedRemedy(alter string, p sequence.Params, left uint64) (advice, sq
 	}
 
 	start := (math.MaxInt64 - int64(left)*p.Increment) / plenty * plenty
-	return problem + "As a plain sequence, it lasts much longer, but its values encode no time. Remove the option values",
+	return problem +
+			"As a plain sequence, it lasts much longer, but its values encode no time. Remove the option values",
 		atomically(alter+" RESET (values);", fmt.Sprintf("%s START %d;", alter, max(p.Start, start)))
 }
 
@@ -105,8 +106,8 @@ func atomically(statements ...string) string {
 	return "DO " + tag + " BEGIN\n" + body + "\nEND " + tag + ";"
 }
 
-// narrowColumns returns a statement for each column that is narrower than bigint, and that a sequence fills, directly or
-// through foreign keys. It also returns the names of the views that use those columns.
+// narrowColumns returns a statement for each column that is narrower than bigint, and that a sequence fills, directly
+// or through foreign keys. It also returns the names of the views that use those columns.
 func narrowColumns(db *engine.Database, seq *engine.Sequence) (statements, views []string) {
 	seen := map[engine.Ref]bool{}
 	var visit func(t *engine.Table, number int)

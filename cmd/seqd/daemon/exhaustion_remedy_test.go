@@ -44,13 +44,15 @@ func TestRemedies(t *testing.T) {
 		{"MINVALUE", "CREATE SEQUENCE s AS integer INCREMENT -1 MINVALUE -9 START -9", next, ""},
 		{"MAXVALUE near the type's", `CREATE SEQUENCE s AS integer MAXVALUE 2000000000; SELECT setval('s', 1999999999);
 			CREATE TABLE t (id int DEFAULT nextval('s'))`, insert, ""},
-		{"foreign keys", `CREATE TABLE t (id serial PRIMARY KEY, parent int REFERENCES t); SELECT setval('t_id_seq', 2147483646);
+		{"foreign keys", `CREATE TABLE t (id serial PRIMARY KEY, parent int REFERENCES t);
+			SELECT setval('t_id_seq', 2147483646);
 			CREATE TABLE u (id bigint PRIMARY KEY REFERENCES t); CREATE TABLE v (id int REFERENCES u)`,
 			`INSERT INTO t DEFAULT VALUES; UPDATE t SET parent = id; INSERT INTO u SELECT max(id) FROM t;
 			INSERT INTO v SELECT max(id) FROM u RETURNING id`, ""},
 		{"gapless", "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s MINVALUE 0 MAXVALUE 1 START 1 WITH (keys = gapless)",
 			"SELECT nextval('s', 'a', gen_random_uuid()::text)", ""},
-		{"late time", "CREATE SEQUENCE s WITH (values = time, shift = 22); SELECT setval('s', 9000000000000000000)", next, ""},
+		{"late time", "CREATE SEQUENCE s WITH (values = time, shift = 22); SELECT setval('s', 9000000000000000000)",
+			next, ""},
 		{"type", "CREATE SEQUENCE s AS smallint START 32767", next, ""},
 		{"descending", "CREATE SEQUENCE s AS smallint INCREMENT -1 START -32768", next, ""},
 		{"serial", "CREATE TABLE t (id serial PRIMARY KEY); SELECT setval('t_id_seq', 2147483646)", insert, ""},

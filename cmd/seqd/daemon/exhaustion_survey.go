@@ -11,8 +11,8 @@ import (
 )
 
 // The usage statistics contain only some of the sequences on which nextval was called. But setval, ALTER SEQUENCE, a
-// dump or a restore can leave any sequence close to exhaustion. A survey therefore reads every sequence. Each node makes
-// its own, when the console, a scrape or the periodic check asks for one.
+// dump or a restore can leave any sequence close to exhaustion. A survey therefore reads every sequence. Each node
+// makes its own, when the console, a scrape or the periodic check asks for one.
 
 // A survey is reused for surveyPause times its CPU time, and for at least surveyInterval.
 const (

@@ -152,7 +152,8 @@ func keyProblems(d *Data) (all []problem) {
 		g.size += int64(omitted)
 		steps := "To find the key, query sequence_keys. "
 		if g.size > 1 {
-			steps = "To find the keys, query sequence_keys. The following applies to sequence " + visible(g.first.Name) + ". "
+			steps = "To find the keys, query sequence_keys. The following applies to sequence " +
+				visible(g.first.Name) + ". "
 		}
 
 		advice, sql := g.first.remedy()

@@ -45,8 +45,8 @@ func ByRoot(locks []query.Lock) (groups []Group) {
 	return groups
 }
 
-// Confirm clears the Root and Deadlock of each group whose cause was not there in an earlier reading, which began at the
-// given time, in Unix microseconds.
+// Confirm clears the Root and Deadlock of each group whose cause was not there in an earlier reading, which began at
+// the given time, in Unix microseconds.
 //
 // One reading cannot tell a session that keeps a lock from one whose turn has just come. Its rows are also not read at
 // the same instant. But locks are granted in order, so a root has not released its lock if it blocks a request that was
