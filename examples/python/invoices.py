@@ -94,7 +94,7 @@ def check_imported(shop: Connection, key: str) -> None:
     ok, is_seqd = seqd.query("""SELECT coalesce(max(last_value), 0) >= %s, version() ~ 'seqd'
         FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = %s""", highest, key)
     if not ok and is_seqd:
-        (ok,) = seqd.query("SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')")
+        (ok,) = seqd.query("""SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')""")
     if not ok:
         raise psycopg.DataError(f"key {key} has numbers that were not imported. After a restore, run seqd advance "
                                 "(docs/advance.md). Otherwise, in seqd, as the sequence's owner, "

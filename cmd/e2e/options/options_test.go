@@ -165,7 +165,8 @@ func TestErrorsOfOptionsHideTheSecret(t *testing.T) {
 // reads restores it.
 func TestEveryOptionIsKept(t *testing.T) {
 	labels := []string{
-		"order=node offline=90s audit=blocks retain=2d",
+		"order=node offline=90s audit=blocks keys=counters retain=2d",
+		"keys=gapless retain=forever",
 		"audit=blocks values=time epoch=2020-01-01 shift=20",
 		"order=node offline=90s values=shuffled secret=$SECRET",
 	}

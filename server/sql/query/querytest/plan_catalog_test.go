@@ -50,9 +50,10 @@ func TestCatalogSearchesMatchScans(t *testing.T) {
 func TestWorkIsIndependentOfSequenceCount(t *testing.T) {
 	const few, many = 10, 3000
 	statements := map[string]string{
-		"block":  exampleQuery(t, "ids.py", "SELECT first, last", "'invoices'"),
-		"retain": exampleQuery(t, "invoices.py", `SELECT EXISTS \(\s+SELECT FROM pg_seclabel`),
-		"import": exampleQuery(t, "invoices.py", `SELECT EXISTS \(SELECT FROM seqd.suspended_sequences`, "0", "'k'"),
+		"block":      exampleQuery(t, "ids.py", "SELECT first, last", "'invoices'"),
+		"retain":     exampleQuery(t, "invoices.py", `SELECT version`),
+		"import":     exampleQuery(t, "invoices.py", `SELECT coalesce\(max\(last_value`, "0", "'k'"),
+		"suspension": exampleQuery(t, "invoices.py", `SELECT EXISTS \(SELECT FROM seqd.suspended_sequences`),
 		"labels of several sequences": `SELECT label FROM generate_series(1, 9) n
 			JOIN pg_seclabel ON objoid = ('s' || n)::regclass::oid`,
 		// asyncpg runs this subquery for each composite type when a connection first uses a type such as bigint[].
