@@ -18,7 +18,8 @@ func (x *runningServer) addLockWaits(ctx context.Context, d *console.Data) bool 
 	sessions, backend := x.directory.Sessions, x.access.member.backend
 	began := time.Now()
 	earlier, ok := x.lockWaits(ctx)
-	if !slices.ContainsFunc(earlier, func(g waitgraph.Group) bool { return isBlocked(g.Waits[0], time.Now()) }) {
+	readAt := time.Now()
+	if !anyBlocked(earlier, readAt) {
 		return ok
 	}
 
@@ -29,8 +30,10 @@ func (x *runningServer) addLockWaits(ctx context.Context, d *console.Data) bool 
 	}
 
 	groups, ok := x.lockWaits(ctx)
-	if len(groups) == 0 {
-		return ok
+	if now := time.Now(); anyBlocked(groups, now) {
+		readAt = now
+	} else { // A session that retries with a short lock_timeout is never blocked in both readings.
+		groups, earlier = earlier, nil
 	}
 
 	waitgraph.Confirm(groups, earlier, began.UnixMicro())
@@ -40,8 +43,8 @@ func (x *runningServer) addLockWaits(ctx context.Context, d *console.Data) bool 
 		all = append(all, others...)
 	}
 
-	d.Blocks = describeBlocks(groups, all, backend.Catalog(), time.Now())
-	return true
+	d.Blocks = describeBlocks(groups, all, backend.Catalog(), readAt)
+	return ok
 }
 
 // lockWaits returns the waiting sessions of all nodes. It reports whether the leader has supplied its locks.
@@ -56,6 +59,10 @@ func (x *runningServer) lockWaits(ctx context.Context) ([]waitgraph.Group, bool)
 		return nil, ok
 	}
 	return waitgraph.ByRoot(sessions.DescribeLocks(table)), true
+}
+
+func anyBlocked(groups []waitgraph.Group, now time.Time) bool {
+	return slices.ContainsFunc(groups, func(g waitgraph.Group) bool { return isBlocked(g.Waits[0], now) })
 }
 
 func isBlocked(request query.Lock, now time.Time) bool {

@@ -8,14 +8,13 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/daemon/console"
 	"seqd/server/session/registry/waitgraph"
 	"seqd/server/sql/query"
 )
 
-// TestConsoleBlamesOnlyLongHolders has a queue in which sessions wait for over a second to take their turns, and three
-// sessions that keep a lock.
-func TestConsoleBlamesOnlyLongHolders(t *testing.T) {
+func startForLocks(t *testing.T) (*sqlServer, *runningServer) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
 
@@ -23,6 +22,13 @@ func TestConsoleBlamesOnlyLongHolders(t *testing.T) {
 	go func() { _ = srv.Serve(ln) }()
 	s := &sqlServer{t: t, addr: ln.Addr().String(), member: m}
 	x := &runningServer{directory: directory, access: &access{member: m}}
+	return s, x
+}
+
+// TestConsoleBlamesOnlyLongHolders has a queue in which sessions wait for over a second to take their turns, and three
+// sessions that keep a lock.
+func TestConsoleBlamesOnlyLongHolders(t *testing.T) {
+	s, x := startForLocks(t)
 
 	var clients sync.WaitGroup
 	repeat := func(first, sql string) int32 {
@@ -72,6 +78,28 @@ func TestConsoleBlamesOnlyLongHolders(t *testing.T) {
 			t.Fatalf("the roots are %v, want %v", roots, want)
 		}
 	}
+}
+
+// TestConsoleShowsWaitsThatTimeOut has a session that retries, as a migration does, so it never waits for two seconds.
+func TestConsoleShowsWaitsThatTimeOut(t *testing.T) {
+	s, x := startForLocks(t)
+	holder, waiter := s.connect("postgres"), s.connect("postgres")
+	holder.Exec("SELECT pg_advisory_lock(7)")
+	waiter.Exec("SET lock_timeout = '1500ms'")
+
+	var retries sync.WaitGroup
+	defer retries.Wait()
+	defer holder.Exec("SELECT pg_advisory_unlock(7)")
+	retries.Go(func() {
+		for sqltest.Code(waiter.TryExec("SELECT pg_advisory_lock(7)")) == "55P03" {
+		}
+	})
+
+	sqltest.Eventually(t, "the wait is shown", func() bool {
+		var d console.Data
+		x.addLockWaits(t.Context(), &d)
+		return len(d.Blocks) == 1
+	})
 }
 
 func TestShortWaitsAreNotCounted(t *testing.T) {

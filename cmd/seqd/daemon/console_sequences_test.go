@@ -62,10 +62,13 @@ func TestFirstReservationIsNoWarning(t *testing.T) {
 		t.Errorf("a recent reservation causes %d warnings", n)
 	}
 
-	f.settled.Store(math.MaxUint64) // The statistics are lost, so only the reservation is known.
-	f.expires = time.Time{}
-	if n := f.survey().ending; n != 1 {
-		t.Errorf("an old reservation causes %d warnings", n)
+	f.settled.Store(math.MaxUint64) // The statistics have been evicted, so the leader reads the exact position.
+	for _, want := range []int{0, 1} {
+		f.expires = time.Time{}
+		if n := f.survey().ending; n != want {
+			t.Errorf("an old reservation causes %d warnings, want %d", n, want)
+		}
+		conn.Exec("SELECT nextval('small') FROM generate_series(1, 19 * $1::int)", 1-want)
 	}
 }
 

@@ -14,9 +14,10 @@ import (
 // dump or a restore can leave any sequence close to exhaustion. A survey therefore reads every sequence. Each node
 // makes its own, when the console, a scrape or the periodic check asks for one.
 
-// A survey is reused for surveyPause times its CPU time, and for at least surveyInterval.
+// A survey is reused for surveyPause times the time that it has worked, but for between surveyInterval and surveyAgeMax.
 const (
 	surveyInterval = 2 * time.Second
+	surveyAgeMax   = 15 * time.Second // A stall of the process also counts as work.
 	surveyPause    = 30
 )
 
@@ -41,7 +42,8 @@ func (f *exhaustionMonitor) survey() survey {
 	if began := time.Now(); began.After(f.expires) {
 		var work oneproc.Background
 		f.last = f.readAll(&work)
-		f.expires = time.Now().Add(max(surveyInterval, surveyPause*(time.Since(began)-work.Slept())))
+		pause := surveyPause * (time.Since(began) - work.Slept())
+		f.expires = time.Now().Add(min(max(surveyInterval, pause), surveyAgeMax))
 	}
 
 	return f.last
@@ -76,7 +78,7 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 			if !known {
 				u = &engine.SequenceUse{ID: id}
 			}
-			f.catchUp(seq, u, known)
+			reserved := f.catchUp(seq, u, known) && u.Position.Serial > u.Position.Epoch
 
 			if schemas[seq.Schema] == nil {
 				schema, _ := db.SchemaByOID(seq.Schema)
@@ -84,6 +86,13 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 			}
 
 			l := f.levelOf(db, seq, u, now)
+			if reserved && !known && (l.nearlyExhausted || l.exhausted) { // The statistics were evicted.
+				if at, ok := f.track(id); ok {
+					u.Position = at
+					l = f.levelOf(db, seq, u, now)
+				}
+			}
+
 			l.schemaName = schemas[seq.Schema]
 			isLow, isAhead := s.count(&l), f.tooFarAhead(&l)
 			if isAhead {
