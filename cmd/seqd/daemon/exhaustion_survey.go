@@ -14,7 +14,7 @@ import (
 // dump or a restore can leave any sequence close to exhaustion. A survey therefore reads every sequence. Each node
 // makes its own, when the console, a scrape or the periodic check asks for one.
 
-// A survey is reused for surveyPause times the time that it has worked, but for between surveyInterval and surveyAgeMax.
+// A survey is reused for surveyPause times its working time, within the limits surveyInterval and surveyAgeMax.
 const (
 	surveyInterval = 2 * time.Second
 	surveyAgeMax   = 15 * time.Second // A stall of the process also counts as work.
