@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -65,4 +66,10 @@ func (p *Params) connectToFirst(
 func isFinal(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && slices.Contains([]string{"28000", "28P01", "3D000", "42501"}, e.Code)
+}
+
+// IsOtherProtocol reports whether the message of a failed connection shows that the server does not speak the
+// PostgreSQL protocol. The driver has no error value for that.
+func IsOtherProtocol(message string) bool {
+	return strings.Contains(message, "invalid body length") || strings.Contains(message, "received unexpected message")
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/protocol/conninfo"
 	"seqd/protocol/sqlstate"
 )
 
@@ -86,7 +87,7 @@ func explain(err error) error {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed):
 		e.Message = "the server closed the connection unexpectedly"
 
-	case strings.Contains(e.Message, "invalid body length"), strings.Contains(e.Message, "received unexpected message"):
+	case conninfo.IsOtherProtocol(e.Message):
 		e.Message = "the server does not speak the PostgreSQL protocol"
 		e.Cause = errRejected
 

@@ -206,7 +206,7 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 	switch {
 	case pgconn.Timeout(err):
 		return fmt.Errorf("%s: connection timed out after %v", place, timeout)
-	case strings.Contains(text, "invalid body length"), strings.Contains(text, "received unexpected message"):
+	case conninfo.IsOtherProtocol(text):
 		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", place)
 	}
 
