@@ -26,6 +26,8 @@ func TestMoveFromMySQL(t *testing.T) {
 	_, err = authority.Flags("server", "127.0.0.1")
 	must.OK(t, err)
 	must.OK(t, os.Rename(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "mysql-ca.pem")))
+	certificate, err := os.ReadFile(filepath.Join(dir, "mysql-ca.pem"))
+	must.OK(t, err)
 	_, err = netlab.NewAuthority(dir) // ca.pem is now another CA's.
 	must.OK(t, err)
 
@@ -42,6 +44,7 @@ func TestMoveFromMySQL(t *testing.T) {
 	c := &company{t: t, dir: dir, ids: m.ids, eu: m.ids, us: m.ids}
 	file := strings.Replace(c.localize(code[2]), "db1:3306", address, 1)
 	c.save("ids.yaml", file)
+	c.save("mysql-ca.pem", "\ufeff"+string(certificate)+"\x00") // MySQL's own ca.pem ends with a NUL.
 	c.save("mysql.password", "\ufeffchoose a password\r\n")
 
 	head, _, _ := strings.Cut(file, "sequences:")
@@ -70,7 +73,7 @@ func TestMoveFromMySQL(t *testing.T) {
 		"watcher@" + address + withFile + "&ssl-mode=REQUIRED":        "",
 		byName + "mysql-ca.pem&ssl-mode=verify_ca":                    "",
 		byName + "mysql-ca.pem":                                       "ssl-mode=verify_ca",
-		byName + "ca.pem&ssl-mode=verify_ca":                          "unknown authority",
+		byName + "ca.pem&ssl-mode=verify_ca":                          "ca.pem did not sign",
 		"watcher@" + address + withFile + "&ssl-mode=verify_identity": "ssl-ca=FILE",
 		"watcher:hunter2@" + address + "/shop":                        "Access denied",
 		"watcher@" + address + "/shop?password-file=two-lines":        "must hold one line",

@@ -37,12 +37,18 @@ func TestMySQLAutoIncrement(t *testing.T) {
 		"condition":      {"", "SELECT id FROM t WHERE id > 0", doubted, "does not have the form", "3"},
 		"view":           {"", "SELECT id FROM v", doubted, "it reads a view", "3"},
 		"one is unknown": {"", "[SELECT id FROM t, SELECT id + 1 FROM t]", doubted, "does not have the form", "51"},
-		"named":          {"", "{query: SELECT id FROM v, table: T}", warned, passed, "51"},
+		"named":          {"", "{query: SELECT id FROM v, table: T, column: ID}", warned, passed, "51"},
 		"several named": {"; CREATE TABLE e (id int)", "{query: SELECT max(id) FROM t, table: [e, shop.t]}", warned,
 			passed, "51"},
-		"named none": {"", "{query: SELECT id FROM v, table: none}", clean, "last ID 2", "3"},
-		"named view": {"", "{query: SELECT id FROM v, table: v}", failed, "is a view", "1"},
-		"misspelled": {"", "{query: SELECT id FROM v, table: tt}", failed, `Correct the field "table"`, "1"},
+		"named with alias":  {"", "{query: SELECT o.id FROM t o WHERE id > 0, table: t}", warned, passed, "51"},
+		"named archive":     {"; CREATE TABLE e (id int)", "{query: SELECT id FROM t, table: e}", warned, passed, "51"},
+		"surrogate":         {"", "{query: SELECT number FROM t WHERE id > 0, table: t}", clean, "last ID 8", "9"},
+		"surrogate's name":  {"", "{query: SELECT number AS id FROM t, table: t}", failed, `add "column: id"`, "1"},
+		"surrogate named":   {"", "{query: SELECT number FROM t, table: t, column: id}", failed, "Remove that field", "1"},
+		"misspelled column": {"", "{query: SELECT id FROM v, table: t, column: di}", failed, "sees no column", "1"},
+		"named none":        {"", "{query: SELECT id FROM v, table: none}", clean, "last ID 2", "3"},
+		"named view":        {"", "{query: SELECT id FROM v, table: v}", failed, "is a view", "1"},
+		"misspelled":        {"", "{query: SELECT id FROM v, table: tt}", failed, `Correct the field "table"`, "1"},
 		"other engine": {"; GRANT SELECT ON performance_schema.* TO watcher",
 			"{query: SELECT 5, table: performance_schema.threads}", doubted, "has the engine", "6"},
 		"placeholder": {"; INSERT INTO t VALUES (1500000000, 0)", "SELECT id FROM t", failed, "follows a large gap",
@@ -59,6 +65,40 @@ func TestMySQLAutoIncrement(t *testing.T) {
 			m.want("nextval('s')", c.next)
 		})
 	}
+
+	t.Run("doubt returns", func(t *testing.T) {
+		m := newMySQLShop(t, s, keyedSequence+"; CREATE TABLE c (n bigint); INSERT INTO c VALUES (0)", deletedOrders)
+		for _, entry := range []string{
+			mysqlEntry("none", "SELECT id FROM v"), mysqlEntry("counters", `"SELECT 'k', id FROM v"`),
+			"rows: {c.n: {key: [], queries: {a: SELECT id FROM v}}}",
+		} {
+			m.run(advance.Options{}, entry, doubted, "it reads a view")
+			m.run(advance.Options{}, entry, doubted, "it reads a view")
+			m.run(advance.Options{Check: true}, entry, warned, "it reads a view")
+		}
+	})
+
+	t.Run("keys beside a surrogate", func(t *testing.T) {
+		m := newMySQLShop(t, s, keyedSequence, deletedOrders)
+		m.run(advance.Options{}, mysqlEntry("counters", `{query: "SELECT 'k', number + 0 FROM t", table: t}`), failed,
+			`"table: none"`)
+		m.run(advance.Options{}, mysqlEntry("counters", `{query: "SELECT 'k', number FROM t WHERE id > 0", table: t}`),
+			clean)
+		m.want("nextval('s', 'k')", "9")
+	})
+
+	t.Run("invisible", func(t *testing.T) {
+		m := newMySQLShop(t, s, plainSequence, deletedOrders+"; ALTER TABLE t MODIFY id int AUTO_INCREMENT INVISIBLE")
+		m.followHints(m.run(advance.Options{}, mysqlPlain, warned, passed))
+		m.run(advance.Options{}, mysqlPlain, clean)
+		m.db.Value("SELECT * FROM t") // It fails if there are two columns.
+	})
+
+	t.Run("no access to the database", func(t *testing.T) {
+		m := newMySQLShop(t, s, plainSequence, deletedOrders+"; REVOKE SELECT ON shop.* FROM watcher")
+		m.followHints(m.run(advance.Options{}, mysqlPlain, failed, "MySQL error 1044"))
+		m.run(advance.Options{}, mysqlPlain, warned, passed)
+	})
 
 	t.Run("cached statistics", func(t *testing.T) { // Only MySQL has that cache.
 		m := newMySQLShop(t, s, plainSequence, deletedOrders)
@@ -105,7 +145,7 @@ func TestMySQLAutoIncrement(t *testing.T) {
 	t.Run("removal", func(t *testing.T) {
 		m := newMySQLShop(t, s, plainSequence,
 			deletedOrders+"; CREATE TABLE items (id int, FOREIGN KEY (id) REFERENCES t (id))")
-		entry := mysqlEntry("none", "[SELECT id FROM t, {query: SELECT id FROM v, table: t}]")
+		entry := mysqlEntry("none", "[SELECT id FROM t, {query: SELECT id FROM v, table: t, column: id}]")
 		m.followHints(m.run(advance.Options{}, entry, warned, "inserts can still take IDs"))
 		m.run(advance.Options{}, entry, clean)
 
@@ -126,7 +166,7 @@ func TestMySQLAutoIncrement(t *testing.T) {
 	t.Run("privileges", func(t *testing.T) {
 		m := newMySQLShop(t, s, plainSequence,
 			deletedOrders+"; DROP USER watcher; CREATE USER watcher; GRANT SELECT ON v TO watcher")
-		entry := mysqlEntry("none", "{query: SELECT id FROM v, table: t}")
+		entry := mysqlEntry("none", "{query: SELECT id FROM v, table: t, column: id}")
 		m.run(advance.Options{DryRun: true}, entry, warned, "lacks the privilege SELECT", "in doubt")
 
 		m.db.Exec("GRANT SELECT (number) ON t TO watcher")
@@ -140,9 +180,14 @@ func TestMySQLAutoIncrement(t *testing.T) {
 			m := newMySQLShop(t, s, plainSequence,
 				"CREATE SEQUENCE q CACHE 10; CREATE TABLE t (id int DEFAULT (NEXT VALUE FOR q)); "+
 					"INSERT INTO t VALUES ()")
-			m.run(advance.Options{}, mysqlPlain, doubted, "SELECT next_not_cached_value - 1 FROM")
-			m.run(advance.Options{}, mysqlEntry("none", "[{query: SELECT id FROM t, table: none}, "+
-				"{query: SELECT next_not_cached_value - 1 FROM q, table: none}]"), clean, "at 10")
+			out := m.run(advance.Options{}, mysqlPlain, doubted, "default is a sequence")
+			hinted := strings.Replace(regexp.MustCompile(`\[\{.*\}\]`).FindString(out), "…", "id FROM t", 1)
+			m.run(advance.Options{}, mysqlEntry("none", hinted), clean, "at 10")
+		})
+	} else {
+		t.Run("TABLE", func(t *testing.T) {
+			m := newMySQLShop(t, s, plainSequence, deletedOrders)
+			m.run(advance.Options{}, mysqlEntry("none", "TABLE v"), doubted, "does not have the form")
 		})
 	}
 }
@@ -225,6 +270,19 @@ func TestMySQLWriters(t *testing.T) {
 		m.run(advance.Options{Check: true}, mysqlPlain, clean)
 		m.db.Exec("SET GLOBAL read_only = 0")
 	})
+
+	if !s.IsMariaDB {
+		t.Run("multi-primary", func(t *testing.T) {
+			m := newMySQLShop(t, s, plainSequence, table+"; INSTALL PLUGIN group_replication SONAME 'group_replication.so'")
+			defer m.db.Exec("UNINSTALL PLUGIN group_replication")
+
+			m.db.Exec("SET GLOBAL group_replication_group_name = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa'")
+			m.run(advance.Options{}, mysqlPlain, clean)
+			m.db.Exec("SET GLOBAL group_replication_single_primary_mode = OFF")
+			m.run(advance.Options{}, mysqlPlain, doubted, "on the other nodes")
+			m.run(advance.Options{Check: true}, mysqlPlain, clean)
+		})
+	}
 
 	t.Run("replica", func(t *testing.T) { testMySQLReplica(t, s, table) })
 }

@@ -150,8 +150,8 @@ func TestMySQLReading(t *testing.T) {
 
 	s := mysqlserver.ForTest(t)
 	s.Connect(t, "").Exec("SET GLOBAL sql_select_limit = 1, max_sort_length = 64, max_join_size = 1, autocommit = 0, " +
-		"max_allowed_packet = 1048576, net_write_timeout = 1, " +
-		"sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,ONLY_FULL_GROUP_BY,STRICT_ALL_TABLES'")
+		"max_allowed_packet = 1048576, net_write_timeout = 1, sql_notes = 0, " +
+		"sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,ONLY_FULL_GROUP_BY,STRICT_ALL_TABLES,PAD_CHAR_TO_FULL_LENGTH'")
 	shop := func(t *testing.T, inSeqd, inMySQL string) *mysqlShop {
 		return newMySQLShop(t, s, inSeqd,
 			"SET autocommit = 1, sql_big_selects = 1, sql_select_limit = 1000000; "+inMySQL)
@@ -175,7 +175,7 @@ func testMySQLKinds(t *testing.T, shop shopMaker) {
 			"20"},
 		"decimal": {plainSequence, tableOf("decimal(30, 2)", "text", "(7, '', '')"), mysqlPlain, "nextval('s')", "8"},
 		"text": {plainSequence, tableOf("text", "text", "('999', '', ''), ('1000', '', '')"),
-			untraced("none", "SELECT CAST(id AS SIGNED) FROM t -- all"), "nextval('s')", "1001"},
+			untraced("none", "SELECT CAST(id AS DECIMAL(65)) FROM t -- all"), "nextval('s')", "1001"},
 		"end of bigint": {"CREATE SEQUENCE s START 9223372036854775800",
 			tableOf("bigint unsigned", "text", "(9223372036854775806, '', '')"),
 			mysqlPlain, "nextval('s')", "9223372036854775807"},
@@ -246,10 +246,14 @@ func testMySQLErrors(t *testing.T, shop shopMaker) {
 			"9223372036854775808 does not fit"},
 		"wrapped text": {tableOf("text", "text", huge), untraced("none", "SELECT CAST(id AS SIGNED) FROM t"),
 			"the server warns: Cast to signed"},
+		"recommended cast": {tableOf("text", "text", huge), untraced("none", "SELECT CAST(id AS DECIMAL(65)) FROM t"),
+			"9223372036854775808 does not fit"},
+		"text in arithmetic": {tableOf("text", "text", "('A17', '', '')"),
+			untraced("none", "SELECT CAST(id + 0 AS DECIMAL(65)) FROM t"), "DOUBLE value: 'A17'"},
 		"not a number": {tableOf("text", "text", "('A17', '', '')"),
 			untraced("none", "SELECT CAST(id AS SIGNED) FROM t"),
 			"INTEGER value: 'A17'"},
-		"text":        {tableOf("text", "text", huge), mysqlPlain, "apply CAST(… AS SIGNED)"},
+		"text":        {tableOf("text", "text", huge), mysqlPlain, "apply CAST(… AS DECIMAL(65))"},
 		"float":       {tableOf("double", "text", huge), mysqlPlain, "must have the type bigint"},
 		"integer key": {tableOf("int", "int", "(1, 2, '')"), mysqlCounters, "column 1 (`k`) is the key"},
 		"NULL key":    {tableOf("int", "text", "(1, NULL, '')"), mysqlCounters, "its key is NULL"},
@@ -275,6 +279,16 @@ func testMySQLErrors(t *testing.T, shop shopMaker) {
 			m.want("SELECT is_called OR EXISTS (TABLE sequence_keys) FROM s", "false")
 		})
 	}
+
+	t.Run("hidden warnings", func(t *testing.T) { // In MySQL, the session needs a privilege to show them.
+		m := shop(t, plainSequence, tableOf("text", "text", "('A17', '', '')")+"; SET GLOBAL max_error_count = 0")
+		defer m.db.Exec("SET GLOBAL max_error_count = DEFAULT")
+
+		m.run(advance.Options{DryRun: true}, untraced("none", "SELECT LENGTH(id) FROM t"), clean)
+		entry := untraced("none", "SELECT CAST(id AS DECIMAL(65)) FROM t")
+		m.followHints(m.run(advance.Options{}, entry, failed, "the result may lack IDs"))
+		m.run(advance.Options{}, entry, failed, "DECIMAL value: 'A17'")
+	})
 }
 
 func testMySQLCollations(t *testing.T, shop shopMaker) {
@@ -323,6 +337,32 @@ func testMySQLCollations(t *testing.T, shop shopMaker) {
 			m.run(advance.Options{}, hinted, loaded, "advanced")
 		})
 	}
+
+	const withCast = "SELECT CONCAT(k, '/é', CAST(id AS CHAR)), id FROM t"
+	for name, c := range map[string]struct{ kind, query, outcome, message string }{
+		"cast":                {anyCase, withCast, failed, `"Acme/é5" and "acme/é5"`},
+		"cast beside latin1":  {latin, withCast, failed, "latin1_swedish_ci"},
+		"cast beside exact":   {exact, withCast, clean, "2 keys"},
+		"cast of the column":  {anyCase, "SELECT CAST(k AS CHAR), id FROM t", failed, "are one key"},
+		"cast in a condition": {anyCase, "SELECT LOWER(k), id FROM t WHERE k <> CAST(id AS CHAR)", clean, "1 key"},
+		"COLLATE":             {anyCase, "SELECT CAST(k AS CHAR) COLLATE utf8mb4_bin, id FROM t", clean, "2 keys"},
+		"GROUP BY":            {anyCase, "SELECT k, max(id) FROM t GROUP BY k", doubted, "groups its keys"},
+		"DISTINCT":            {anyCase, "SELECT DISTINCT k, id FROM t", doubted, "groups its keys"},
+		"UNION":               {anyCase, "SELECT k, id FROM t UNION SELECT k, id FROM t", doubted, "groups its keys"},
+		"exact groups":        {exact, "SELECT k, max(id) FROM t GROUP BY k", clean, "2 keys"},
+		"groups of integers":  {anyCase, "SELECT CAST(id AS CHAR), max(id) FROM t GROUP BY id", clean, "1 key"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := shop(t, keyedSequence, tableOf("int", c.kind, "(5, 'Acme', ''), (5, 'acme', '')"))
+			m.run(advance.Options{}, untraced("counters", c.query), c.outcome, c.message)
+		})
+	}
+
+	t.Run("literal beside exact keys", func(t *testing.T) {
+		m := shop(t, keyedSequence, tableOf("int", exact, "(5, 'Acme', ''), (5, 'acme', '')"))
+		m.run(advance.Options{}, mysqlEntry("counters", `["SELECT 'é', id FROM t", "SELECT k, id FROM t"]`), clean)
+		m.want("nextvals('s', '{é,Acme,acme}')", "{6,6,6}")
+	})
 
 	// Only a collation of a database that has the key says anything about it.
 	t.Run("two databases", func(t *testing.T) {

@@ -129,8 +129,8 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 func (c *comparison) endKey(isLast bool) error {
 	if !c.started {
 		if isLast && c.generated != nil {
-			c.doubt(fmt.Sprintf("the column's old sequence is at %d, but the queries return no keys. Load any that it has numbered yourself",
-				c.generated.last))
+			c.doubt(fmt.Sprintf("the column's old %s is at %d, but the queries return no keys. Load any that it has numbered yourself",
+				c.generated.kind, c.generated.last))
 		}
 		return nil
 	}
@@ -176,8 +176,8 @@ func (c *comparison) passGenerator(isOnlyKey bool) error {
 		isOneOfSeveral := c.gapless && !isOnlyKey
 		isTakenOver := c.exists && !c.counted
 		if isOneOfSeveral || isTakenOver {
-			doubt := c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key to %d yourself",
-				g.last, g.poolEnd)
+			doubt := c.errorf("the column's old %s is at %d. If it has numbered this key, move the key to %d yourself",
+				g.kind, g.last, g.poolEnd)
 			c.doubt(doubt.Error())
 			return nil
 		}

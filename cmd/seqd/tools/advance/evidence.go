@@ -36,8 +36,9 @@ import (
 //	A sibling partition or a namesake table has IDs.       Warn.                 warnAboutRelatives
 //	Rows were deleted, and no sequence shows their IDs.    Warn.                 warnAboutUnknownGenerator
 //	A query hides its column.                              Warn.                 warnAboutUnknownGenerator
-//	It does, and the file could name its table.            Warn.                 doubtUnnamedGenerators
+//	It does, and the file could name its table.            Warn.                 mysql_origins.go
 //	A collation treats two keys as one.                    Fail.                 store.checkKeys
+//	A query groups keys under such a collation.            Warn.                 store.checkKeys
 //	seqd has used a sequence or keys that no query finds.  Warn.                 ordinary.go, keys.go
 //	A table in seqd has rows that no query finds.          Warn.                 rows.go
 //	No ID is read after a restore.                         Warn.                 estimates.go
@@ -61,8 +62,6 @@ type evidence struct {
 	untraced bool
 	// opaque is a query whose plan hides the origin of its IDs, or nil.
 	opaque *query
-	// unnamed holds a warning for each query whose generator is unknown until the file names its table.
-	unnamed []string
 	// positions holds the first position that the job has read for each generator of the columns.
 	positions map[string]int64
 }
@@ -181,14 +180,6 @@ func (e *evidence) warnAboutUnknownGenerator() {
 		e.doubt("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
 			"Make the column own its old sequence with OWNED BY, or add a query for the last ID of the old generator, and run the command again",
 			e.columns[0])
-	}
-}
-
-// doubtUnnamedGenerators is like warnAboutUnknownGenerator. The file can end these doubts, so they apply whenever the
-// IDs may have come from an old generator, even if the job has found another one.
-func (e *evidence) doubtUnnamedGenerators() {
-	for _, warning := range e.unnamed {
-		e.doubt("%s", warning)
 	}
 }
 

@@ -64,6 +64,7 @@ type query struct {
 	optional bool // whether the command has made the query up, and ignores its errors
 	// tables lists the tables whose AUTO_INCREMENT has generated the IDs. It is nil unless the file has that field.
 	tables *[]tableName
+	column string // the column of those tables that holds the IDs; "" unless the file has that field
 }
 
 // Parse parses a file, which is YAML or JSON.
@@ -306,11 +307,11 @@ func (f *File) isJoinedComment(part string) bool {
 	return f.yaml != "" && strings.HasPrefix(part, "--") && !strings.Contains(f.yaml, part)
 }
 
-// parseQuery parses a query, which is either text, or a mapping with the fields "query" and "table".
+// parseQuery parses a query, which is either text, or a mapping with the fields "query", "table" and "column".
 func (f *File) parseQuery(database string, node *yaml.Node) (q query, err error) {
 	isQueryField := func(n *yaml.Node) bool { return n.Value == "query" }
 	if node.Kind == yaml.MappingNode && slices.ContainsFunc(node.Content, isQueryField) {
-		field, err := fields(node, "query", "table")
+		field, err := fields(node, "query", "table", "column")
 		if err != nil {
 			return q, err
 		}
@@ -318,6 +319,11 @@ func (f *File) parseQuery(database string, node *yaml.Node) (q query, err error)
 		if tables := field["table"]; tables != nil {
 			if q.tables, err = f.databases[database].parseTables(tables); err != nil {
 				return q, err
+			}
+		}
+		if column := field["column"]; column != nil {
+			if q.column = column.Value; q.column == "" || q.tables == nil || len(*q.tables) == 0 {
+				return q, yamlfile.ErrorAt(column, `"column" needs one name, and a table in the field "table"`)
 			}
 		}
 		node = cmp.Or(field["query"], node)

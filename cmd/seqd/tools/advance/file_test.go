@@ -96,6 +96,9 @@ var invalidFiles = map[string]string{
 	head + "sequences: {s: {keys: none, queries: {a: {query: SELECT 1, tables: t}}}}":                       `unknown field "tables"`,
 	head + "sequences: {s: {keys: none, queries: {a: {table: t}}}}":                                         "expected a query",
 	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, table: a.b.c}}}}": "expected TABLE",
+	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, table: []}}}}":    "expected TABLE",
+	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, table: a-b}}}}":   "`order-items`",
+	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, column: id}}}}":   "needs one name",
 	head + "  m: mysql://u@db\nsequences: {s: {keys: none, queries: {m: {query: SELECT 1, table: }}}}":      "expected TABLE",
 
 	head + "sequences: {s: {queries: none}}":                                   `s needs "keys: none"`,

@@ -91,7 +91,7 @@ func (j *keysJob) isRestored() bool {
 }
 
 func (j *keysJob) read(ctx context.Context) error {
-	if err := j.run.checkKeys(ctx, j.queries()); err != nil {
+	if err := j.evidence.checkKeys(ctx, j.queries()); err != nil {
 		return err
 	}
 
@@ -166,9 +166,6 @@ func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
 
 	if !hasForgotten && isFirstMove && c.generated == nil {
 		e.warnAboutUnknownGenerator()
-	}
-	if !hasForgotten && (isFirstMove || c.Ahead > 0) {
-		e.doubtUnnamedGenerators()
 	}
 
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})

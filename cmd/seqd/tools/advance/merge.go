@@ -181,7 +181,8 @@ func (k keyedQueries) perDatabase() (parts []keyedQueries) {
 }
 
 // checkKeys returns a refusal if comparing the keys as bytes would split one of them.
-func (r *run) checkKeys(ctx context.Context, k keyedQueries) error {
+func (e *evidence) checkKeys(ctx context.Context, k keyedQueries) error {
+	r := e.run
 	parts := k.perDatabase()
 
 	var readErr error // It names its query already.
@@ -202,7 +203,7 @@ func (r *run) checkKeys(ctx context.Context, k keyedQueries) error {
 		if err != nil {
 			return err
 		}
-		if err := s.checkKeys(ctx, part, all); err != nil {
+		if err := s.checkKeys(ctx, e, part, all); err != nil {
 			return cmp.Or(readErr, q.wrap(err))
 		}
 	}

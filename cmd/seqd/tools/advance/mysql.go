@@ -30,7 +30,7 @@ var mysqlDialect = &dialect{
 	selectGroups: "SELECT SQL_BIG_RESULT", // A temporary table on disk would be ten times slower than sorting.
 	nullsFirst:   "v IS NOT NULL, 3 %s",
 	toText:       "apply CAST(… AS CHAR)",
-	toNumber:     "apply CAST(… AS SIGNED)",
+	toNumber:     "apply CAST(… AS DECIMAL(65))",
 }
 
 // inMySQL returns the database that a mysql:// URL names.
@@ -53,11 +53,20 @@ type mysql struct {
 	listed      time.Time // when the query for lastWriters began
 }
 
-// connect accepts a replica in a check, whose alarm that only delays.
+// connect accepts any server in a check, because replication lag only delays its alarm.
 func (m *mysql) connect(ctx context.Context) (err error) {
 	r := m.source.run
 	if m.conn, err = mysqlclient.Connect(ctx, m.address, r.Dir); err != nil || r.Check {
 		return err
+	}
+
+	hasOtherPrimaries, err := m.conn.HasOtherPrimaries(ctx)
+	if err != nil {
+		return err
+	}
+	if hasOtherPrimaries {
+		m.source.doubt("is in a Galera or multi-primary Group Replication cluster, and the command cannot see the transactions on the other nodes. " +
+			"Check that no node has an open writer, and that this one has applied all changes, before the applications start")
 	}
 
 	isReadOnly, err := m.conn.IsReadOnly(ctx)
@@ -169,11 +178,11 @@ func (m *mysql) writers(ctx context.Context, since time.Time) ([]writer, error) 
 	for _, t := range transactions {
 		w := writer{
 			id:       t.ID,
-			name:     "the transaction of connection " + t.Connection + " on an unknown table",
+			name:     "the transaction of connection " + t.Connection,
 			howToEnd: "Stop its application, or roll it back with KILL " + t.Connection,
 		}
 		if t.Connection == "" {
-			w.name = "a prepared transaction on an unknown table"
+			w.name = "a prepared transaction"
 			w.howToEnd = "Find it with XA RECOVER, and end it with XA COMMIT or XA ROLLBACK, as its coordinator would"
 		}
 		m.lastWriters = append(m.lastWriters, w)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -16,12 +17,26 @@ import (
 // one key. seqd would give each spelling its own counter, and they would return the same numbers.
 
 // collation is that of a column of a query.
-type collation struct{ charset, name string }
+type collation struct {
+	charset, name string
+	isAssumed     bool // whether no column of a table determines it, as for a literal or a cast
+}
+
+// assumedCollation stands in for the one that a cast may have removed from a column.
+var assumedCollation = collation{"utf8mb4", "utf8mb4_general_ci", true}
 
 func (c collation) isBinary() bool { return c.charset == "binary" }
 
+// mergesSpellings reports whether a column's own collation ignores case or accents.
+func (c collation) mergesSpellings() bool {
+	return !c.isAssumed && !c.isBinary() && !strings.HasSuffix(c.name, "_bin")
+}
+
+// grouping matches the words with which a query returns one spelling for all that are equal.
+var grouping = regexp.MustCompile(`(?i)\b(group\s+by|distinct(row)?|union[\s(]+select)\b`)
+
 // checkKeys tests the keys of all queries under the collations of each, because two spellings can be in two tables.
-func (m *mysql) checkKeys(ctx context.Context, k keyedQueries, all func() (*changes, error)) error {
+func (m *mysql) checkKeys(ctx context.Context, e *evidence, k keyedQueries, all func() (*changes, error)) error {
 	if k.keyColumns == 0 {
 		return nil
 	}
@@ -31,6 +46,20 @@ func (m *mysql) checkKeys(ctx context.Context, k keyedQueries, all func() (*chan
 		collations, err := m.collations(ctx, k, q)
 		if err != nil {
 			return err
+		}
+
+		if slices.ContainsFunc(collations, collation.mergesSpellings) && grouping.MatchString(q.sql.String()) {
+			e.doubt("the query on line %d groups its keys under a collation that can hide a second spelling, such as acme beside Acme, for which seqd would repeat numbers. "+
+				"Select all rows, without GROUP BY or DISTINCT, and write UNION ALL instead of UNION", q.line)
+		}
+
+		if !slices.ContainsFunc(collations, func(c collation) bool { return !c.isAssumed }) {
+			own := k // An assumption says nothing about the keys of other queries.
+			own.queries = []query{q}
+			if err := m.checkSpellings(ctx, own, collations, nil); err != nil {
+				return err
+			}
+			continue
 		}
 		if slices.ContainsFunc(checked, func(c []collation) bool { return slices.Equal(c, collations) }) {
 			continue
@@ -104,13 +133,16 @@ func hexArray(key string) string {
 // collations returns those of a query's key columns.
 func (m *mysql) collations(ctx context.Context, k keyedQueries, q query) (all []collation, err error) {
 	for _, name := range keyNames(k.keyColumns) {
-		found, err := m.conn.Row(ctx, pgsql.Format(
-			"SELECT CHARSET(MAX(%s)) AS c, COLLATION(MAX(%[1]s)) AS n FROM (SELECT %[1]s FROM %[2]s LIMIT 0) e",
-			name, k.from(mysqlDialect, q)))
+		charset, found, err := m.conn.Collation(ctx, name, k.from(mysqlDialect, q))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, collation{found["c"], found["n"]})
+
+		c := collation{charset: charset, name: found}
+		if found == "" {
+			c = assumedCollation
+		}
+		all = append(all, c)
 	}
 
 	return all, nil

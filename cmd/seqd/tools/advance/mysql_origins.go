@@ -18,7 +18,8 @@ import (
 )
 
 // MySQL's plans do not show the origin of a column. The command therefore recognizes one form of query, and the file
-// names the tables of any other.
+// names the tables of any other. A table's AUTO_INCREMENT can be a surrogate ID that has nothing to do with the query's
+// numbers, so it counts only if the query selects that column from that table, or the file names the column too.
 
 // tableName is the name of a table in MySQL. The schema is "" for the connection's database.
 type tableName struct{ schema, table string }
@@ -30,9 +31,12 @@ const (
 
 var (
 	tableOnly = regexp.MustCompile(`^` + mysqlTable + `$`)
-	// plainSelect matches SELECT column FROM table, with any other columns before that one. Its submatches are those
-	// columns, and the three names.
-	plainSelect = regexp.MustCompile(`(?is)^\s*select\s(.*,)?\s*` + mysqlName + `\s+from\s+` + mysqlTable + `\s*$`)
+	// selectFrom matches a query that starts with SELECT column FROM table, with any other columns before that one. The
+	// column can be qualified, or be the argument of max or min.
+	selectFrom = regexp.MustCompile(`(?is)^\s*select\s(.*?,|\s*distinct\s)??\s*((?:max|min)\s*\(\s*)?` + mysqlTable +
+		`(\s*\)\s*|\s+)from\s+` + mysqlTable + `(\s*$|\s*,|\s+(?:as\s+)?` + mysqlName + `)`)
+	// readsTable matches a query that is not a constant.
+	readsTable = regexp.MustCompile(`(?i)\b(from|table)\b`)
 	// hidesStructure matches what could make the end of a query a comment, or a branch of a UNION.
 	hidesStructure = regexp.MustCompile(`(?i)\b(select|union|from)\b|--|#|/\*`)
 )
@@ -52,79 +56,114 @@ func parseTableNames(node *yaml.Node) (*[]tableName, error) {
 		return &names, nil
 	}
 
+	const expected = "expected TABLE, DATABASE.TABLE, a list of them, or none"
 	for _, element := range yamlfile.Elements(node) {
 		match := tableOnly.FindStringSubmatch(element.Value)
 		if match == nil {
-			return nil, yamlfile.ErrorAt(element, "expected TABLE, DATABASE.TABLE, a list of them, or none")
+			return nil, yamlfile.ErrorAt(element, expected+". Quote a name with special characters twice, as in table: \"`order-items`\"")
 		}
 		names = append(names, tableName{unquote(match[1]), unquote(match[2])})
+	}
+	if names == nil {
+		return nil, yamlfile.ErrorAt(node, expected)
 	}
 
 	return &names, nil
 }
 
-// selectedColumn returns the last column of a query that has the form of plainSelect.
-func selectedColumn(sql pgsql.Text) (table tableName, column string, found bool) {
-	match := plainSelect.FindStringSubmatch(sql.String())
-	if match == nil || hidesStructure.MatchString(match[1]) {
-		return tableName{}, "", false
-	}
-	return tableName{unquote(match[3]), unquote(match[4])}, unquote(match[2]), true
+// selection is the last column of a query, and the table from which it comes.
+type selection struct {
+	tableName
+	column  string
+	isPlain bool // whether the whole query has the form SELECT column FROM table
 }
 
-const nameTheTable = `write the query as {query: "SELECT …", table: TABLE}, with the table whose AUTO_INCREMENT has generated its IDs, ` +
-	`or with "table: none", and run the command again`
+// selectedColumn returns the selection of a query that matches selectFrom.
+func selectedColumn(sql pgsql.Text) (s selection, found bool) {
+	match := selectFrom.FindStringSubmatch(sql.String())
+	if match == nil {
+		return s, false
+	}
 
-func (m *mysql) trace(ctx context.Context, e *evidence, q query, result []resultColumn) error {
+	others, opening, qualifier, closing := match[1], match[2], unquote(match[3]), match[5]
+	rest, alias := match[8], unquote(match[9])
+	s = selection{
+		tableName: tableName{unquote(match[6]), unquote(match[7])},
+		column:    unquote(match[4]),
+		isPlain:   opening == "" && qualifier == "" && strings.TrimSpace(rest) == "",
+	}
+
+	isWholeColumn := (opening != "") == strings.Contains(closing, ")")
+	isOfTable := qualifier == "" || qualifier == s.table || qualifier == alias
+	return s, isWholeColumn && isOfTable && !hidesStructure.MatchString(others)
+}
+
+// untraceable formats the doubt about a query whose generator is unknown, given the reason.
+const untraceable = `cannot be traced to its generator, because %s. ` +
+	`If the selected number is itself an AUTO_INCREMENT column, or a copy of one, write {query: "SELECT …", table: TABLE, column: COLUMN}. ` +
+	`Otherwise, as for an invoice number beside a surrogate ID, write {query: "SELECT …", table: none}`
+
+// trace doubts a query of unknown origin in every run, because no position in seqd shows that its generator was passed.
+// The field "table" ends that doubt.
+func (m *mysql) trace(ctx context.Context, e *evidence, q query, _ []resultColumn) (err error) {
+	if q.tables != nil && len(*q.tables) == 0 {
+		return nil
+	}
+
+	var selected *column
+	problem := fmt.Sprintf(untraceable, "it does not have the form SELECT column FROM table")
+	if s, found := selectedColumn(q.sql); found && (s.isPlain || q.tables != nil) {
+		if selected, problem, err = m.addSelected(ctx, e, q, s); err != nil {
+			return err
+		}
+	}
+
 	if q.tables != nil {
 		for _, name := range *q.tables {
-			if err := m.addNamed(ctx, e, q, name); err != nil {
+			if err := m.addNamed(ctx, e, q, name, selected); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
 
-	reason := "it does not have the form SELECT column FROM table"
-	if name, column, found := selectedColumn(q.sql); found {
-		var err error
-		if reason, err = m.addSelected(ctx, e, q, name, column); reason == "" {
-			return err
-		}
-	}
-
-	if selectList.MatchString(q.sql.String()) { // Otherwise it is a constant.
-		e.unnamed = append(e.unnamed, fmt.Sprintf(
-			"seqd may return the IDs of deleted rows, because it cannot find the generator behind the query on line %d: %s. To resolve this, %s",
-			q.line, reason, nameTheTable))
+	followsClock := e.result.sequence != nil && e.result.sequence.values == "time"
+	if problem != "" && !followsClock && readsTable.MatchString(q.sql.String()) {
+		e.doubt("seqd may return the IDs of deleted rows. The query on line %d %s", q.line, problem)
 	}
 
 	return nil
 }
 
-// addSelected adds the column that a query selects. If that does not show the origin of its IDs, it returns the reason.
-func (m *mysql) addSelected(ctx context.Context, e *evidence, q query, name tableName, column string) (string, error) {
-	t, err := m.readTable(ctx, name)
+// addSelected adds the column that a query selects, and returns it if it belongs to a table. If that does not show the
+// origin of the IDs, the problem continues a sentence about the query.
+func (m *mysql) addSelected(
+	ctx context.Context, e *evidence, q query, s selection,
+) (added *column, problem string, err error) {
+	t, err := m.readTable(ctx, s.tableName)
 	if err != nil {
-		return "", err
+		return nil, "", err
 	}
 
-	i := slices.IndexFunc(t.columns, func(c mysqlclient.Row) bool { return strings.EqualFold(c["Field"], column) })
+	definition := t.column(s.column)
 	switch {
 	case t.isView():
-		return "it reads a view", nil
-	case i < 0:
-		return "it selects no column of its table", nil
-	case strings.HasPrefix(t.columns[i]["Default"], "nextval("):
-		return "its column has the default " + t.columns[i]["Default"] +
-			`, so add the query "SELECT next_not_cached_value - 1 FROM" that sequence, and give both "table: none"`, nil
+		return nil, fmt.Sprintf(untraceable, "it reads a view"), nil
+	case definition == nil:
+		return nil, fmt.Sprintf(untraceable, "it selects no column of its table"), nil
 	}
 
-	return "", m.addColumn(ctx, e, q, t, t.columns[i]["Field"])
+	if sequence, found := strings.CutPrefix(definition["Default"], "nextval("); found {
+		problem = fmt.Sprintf(`selects a column whose default is a sequence. Replace it with the list [{query: "SELECT …", table: none}, {query: %q, table: none}]`,
+			"SELECT "+strings.Repeat("'KEY', ", e.width-1)+"next_not_cached_value - 1 FROM "+strings.TrimSuffix(sequence, ")"))
+	}
+
+	added, err = m.addColumn(ctx, e, q, t, definition["Field"])
+	return added, problem, err
 }
 
-// addNamed adds the AUTO_INCREMENT column of a table that the file names. It has none once the move is complete.
-func (m *mysql) addNamed(ctx context.Context, e *evidence, q query, name tableName) error {
+// addNamed adds the column of a table that the file names. The argument "selected" is a result of addSelected.
+func (m *mysql) addNamed(ctx context.Context, e *evidence, q query, name tableName, selected *column) error {
 	t, err := m.readTable(ctx, name)
 	switch {
 	case mysqlclient.HasNumber(err, mysqlclient.ErrNoTable):
@@ -135,25 +174,46 @@ func (m *mysql) addNamed(ctx context.Context, e *evidence, q query, name tableNa
 		return refuse(`%s is a view, which has no AUTO_INCREMENT. Name its table in the field "table"`, t.sql())
 	}
 
-	if c := t.autoIncrementColumn(); c != nil {
-		return m.addColumn(ctx, e, q, t, c["Field"])
+	if selected != nil && t.tableName == (tableName{selected.schema, selected.table}) {
+		if q.column != "" && !strings.EqualFold(q.column, selected.column) && len(*q.tables) == 1 {
+			return refuse(`the query selects %s, but the field "column" names %s. Remove that field`,
+				pgsql.Backquoted(selected.column), pgsql.Backquoted(q.column))
+		}
+		return nil
 	}
-	if t.status["next_id"] != "" { // Either the column is hidden, or MySQL has kept the figure after its removal.
+
+	generated := t.autoIncrementColumn() // There is none once the move is complete.
+	named := t.column(q.column)
+	if named == nil && generated == nil && t.status["next_id"] != "" {
+		// Either the column is hidden, or MySQL has kept the figure after its removal.
 		if _, err := m.describe(ctx, "SELECT * FROM "+t.sql()); err != nil {
 			return m.conn.Needs(err, "SELECT", t.sql())
 		}
 	}
 
-	m.checkEngine(e, t)
-	return nil
+	switch {
+	case named != nil:
+		_, err = m.addColumn(ctx, e, q, t, named["Field"])
+		return err
+	case generated == nil:
+		m.checkEngine(e, t)
+		return nil
+	case q.column != "":
+		return refuse(`the account sees no column %s in %s. Correct the field "column"`,
+			pgsql.Backquoted(q.column), t.sql())
+	}
+
+	return refuse(`the AUTO_INCREMENT of %s belongs to the column %s, which may be unrelated to the query's numbers. `+
+		`If they are the values of that column, add "column: %s". If it is a surrogate ID beside them, remove the table from the field "table", or write "table: none"`,
+		t.sql(), pgsql.Backquoted(generated["Field"]), scalar(generated["Field"]))
 }
 
 // addColumn records a column as an origin of a query's IDs.
-func (m *mysql) addColumn(ctx context.Context, e *evidence, q query, t *mysqlTableInfo, name string) error {
+func (m *mysql) addColumn(ctx context.Context, e *evidence, q query, t *mysqlTableInfo, name string) (*column, error) {
 	c := &column{columnName: columnName{t.schema, t.table, name}, query: q, dialect: mysqlDialect}
 	described, err := m.describe(ctx, c.selectAll())
 	if err != nil {
-		return m.conn.Needs(err, "SELECT", t.sql())
+		return nil, m.conn.Needs(err, "SELECT", t.sql())
 	}
 
 	c.isNumber = described[0].isNumber
@@ -162,7 +222,7 @@ func (m *mysql) addColumn(ctx context.Context, e *evidence, q query, t *mysqlTab
 	e.columns = append(e.columns, c)
 
 	m.checkEngine(e, t)
-	return nil
+	return c, nil
 }
 
 // visibleEngines lists the storage engines whose transactions are in INNODB_TRX, or that have no transactions.
@@ -193,6 +253,16 @@ func (n tableName) sql() pgsql.Text {
 }
 
 func (t *mysqlTableInfo) isView() bool { return strings.Contains(t.status["kind"], "VIEW") }
+
+// column returns nil if the account sees no column of that name.
+func (t *mysqlTableInfo) column(name string) mysqlclient.Row {
+	for _, c := range t.columns {
+		if strings.EqualFold(c["Field"], name) {
+			return c
+		}
+	}
+	return nil
+}
 
 // autoIncrementColumn returns nil if the account sees no such column.
 func (t *mysqlTableInfo) autoIncrementColumn() mysqlclient.Row {
@@ -246,7 +316,7 @@ func (m *mysql) generators(ctx context.Context, _ *evidence, c *column, isNew fu
 		step:       1,
 		follows:    true,
 		direct:     true,
-		retirement: removeAutoIncrement(t.tableName, definition),
+		retirement: m.removeAutoIncrement(t.tableName, definition),
 	}
 
 	next, err := strconv.ParseUint(cmp.Or(t.status["next_id"], "1"), 10, 64) // MySQL has NULL until the first insert.
@@ -271,8 +341,14 @@ func (m *mysql) generators(ctx context.Context, _ *evidence, c *column, isNew fu
 
 // removeAutoIncrement implements generator.retirement. The server would refuse to change a column that a foreign key
 // references, although its type stays the same.
-func removeAutoIncrement(table tableName, column mysqlclient.Row) string {
+func (m *mysql) removeAutoIncrement(table tableName, column mysqlclient.Row) string {
 	definition := fmt.Sprintf("%s %s NOT NULL", pgsql.Backquoted(column["Field"]), column["Type"])
+	if strings.Contains(column["Extra"], "INVISIBLE") {
+		if m.conn.IsMariaDB { // It requires a default for such a column.
+			definition += " DEFAULT 0"
+		}
+		definition += " INVISIBLE"
+	}
 	if comment := column["Comment"]; comment != "" {
 		definition += " COMMENT '" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(comment) + "'"
 	}

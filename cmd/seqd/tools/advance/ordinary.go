@@ -257,9 +257,6 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	if isFirstMove && !hasGenerator && d.values == "" {
 		e.warnAboutUnknownGenerator()
 	}
-	if (isFirstMove || (j.Status == Ahead && !d.isSuspended())) && d.values != "time" {
-		e.doubtUnnamedGenerators()
-	}
 
 	if d.values == "shuffled" {
 		e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Min})

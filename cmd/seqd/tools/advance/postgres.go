@@ -166,7 +166,7 @@ func (p postgresRows) next(r *resultRow) (bool, error) {
 }
 
 // checkKeys has nothing to do, because PostgreSQL's collations compare bytes unless they are declared otherwise.
-func (p *postgres) checkKeys(context.Context, keyedQueries, func() (*changes, error)) error {
+func (p *postgres) checkKeys(context.Context, *evidence, keyedQueries, func() (*changes, error)) error {
 	return nil
 }
 

@@ -136,7 +136,7 @@ func (j *rowsJob) queries() keyedQueries {
 }
 
 func (j *rowsJob) read(ctx context.Context) (err error) {
-	if err := j.run.checkKeys(ctx, j.queries()); err != nil {
+	if err := j.evidence.checkKeys(ctx, j.queries()); err != nil {
 		return err
 	}
 

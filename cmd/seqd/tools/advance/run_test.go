@@ -396,7 +396,7 @@ func TestFileMustAgreeWithTheOptionKeys(t *testing.T) {
 	l := newFixture(t, "CREATE SEQUENCE gapless WITH (keys = gapless); CREATE SEQUENCE counters WITH (keys = counters)")
 	entries := map[string]string{
 		noKeys:      `{keys: none, queries: {a: "SELECT 1"}}`,
-		counterKeys: `{keys: counters, queries: {a: "SELECT 'k', 1"}, queries-without-key: {a: "SELECT 7"}}`,
+		counterKeys: `{keys: counters, queries: {a: "SELECT 'k', 1"}, queries-without-key: none}`,
 		gaplessKeys: `{keys: gapless, queries: {a: "SELECT 'k', 'doc', 1"}, queries-without-key: none}`,
 	}
 
@@ -407,9 +407,11 @@ func TestFileMustAgreeWithTheOptionKeys(t *testing.T) {
 			}
 		}
 
+		withoutKey := strings.Replace(entries[declared], "none", `{a: "SELECT 7"}`, 1)
+		l.run(Options{}, "  "+declared+": "+withoutKey, `Write "queries-without-key: none"`)
+
 		l.want("SELECT count(*) FROM sequence_keys WHERE sequence = '"+declared+"'::regclass", "0")
 		l.run(Options{}, "  "+declared+": "+entries[declared], "advanced")
 		l.want("SELECT nextval('"+declared+"', 'k', 'next')", "2")
 	}
-	l.want("SELECT last_value FROM counters", "7")
 }

@@ -74,8 +74,8 @@ var (
 	aggregate  = regexp.MustCompile(`(?i)\b(max|min)\s*\(`)
 )
 
-// describe checks that the queries return the shape, without running them. It returns what the databases show about the
-// last column of their results.
+// describe checks that the queries return the shape. It returns what the databases show about the last column of their
+// results.
 func (r *run) describe(ctx context.Context, result *Result, queries []query, want shape) (*evidence, error) {
 	e := &evidence{
 		run:        r,

@@ -15,13 +15,13 @@ type store interface {
 	isConnected() bool
 	close()
 
-	// describe returns the columns of a query without running it.
+	// describe returns the columns of a query, and reads none of its rows.
 	describe(context.Context, pgsql.Text) ([]resultColumn, error)
 	// stream runs a query whose last column is a number. Any columns before it are a key and a request ID, as bytes.
 	stream(context.Context, pgsql.Text) (rows, error)
 	// checkKeys returns a refusal if the database has keys that seqd would not tell apart in the same way. All queries
 	// of k are for this database. The function returns the records of all databases, or none if there is no other.
-	checkKeys(ctx context.Context, k keyedQueries, all func() (*changes, error)) error
+	checkKeys(ctx context.Context, e *evidence, k keyedQueries, all func() (*changes, error)) error
 
 	// trace adds the columns from which a query takes its IDs to the evidence.
 	trace(ctx context.Context, e *evidence, q query, result []resultColumn) error

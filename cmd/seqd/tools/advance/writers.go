@@ -59,7 +59,7 @@ func (e *evidence) awaitWritersSince(ctx context.Context, since time.Time) (open
 	e.eachSource(ctx, func(s *source) {
 		left, err := s.writers(ctx, since)
 		if len(left) > 0 { // Otherwise the footprint is not needed.
-			left, err = s.awaitWriters(ctx, e.footprint(ctx, s), since)
+			left, err = s.awaitWriters(ctx, e.footprint(ctx, s), left)
 		}
 
 		if err != nil && ctx.Err() == nil {
@@ -109,14 +109,9 @@ type openWriter struct {
 
 func (w *openWriter) String() string { return pgsql.Printable(w.name + " in database " + w.database) }
 
-// awaitWriters waits up to Waits.Commit for the transactions that are changing a footprint. It returns those that it
-// has not seen end, even after an error. It does not wait for the same transaction twice.
-func (s *source) awaitWriters(ctx context.Context, f *footprint, since time.Time) ([]writer, error) {
-	left, err := s.writers(ctx, since)
-	if err != nil {
-		return nil, err
-	}
-
+// awaitWriters waits up to Waits.Commit for those of the given writers that are changing a footprint. It returns those
+// that it has not seen end, even after an error. It does not wait for the same transaction twice.
+func (s *source) awaitWriters(ctx context.Context, f *footprint, left []writer) ([]writer, error) {
 	left = slices.DeleteFunc(left, func(w writer) bool { return !f.includes(w) })
 	awaited := map[string]bool{}
 	for _, w := range left {

@@ -34,6 +34,8 @@ type Conn struct {
 	conn    driverConn
 	account pgsql.Text // as GRANT names it
 
+	mayHideWarnings bool // whether the session has the server's max_error_count
+
 	trxReadable time.Time // when this session no longer keeps the server from renewing INNODB_TRX
 }
 
@@ -43,7 +45,8 @@ func (c *Conn) IsClosed() bool { return !c.conn.IsValid() }
 // Close closes the connection.
 func (c *Conn) Close() { _ = c.conn.Close() } // The server ends the session in any case.
 
-// statementTimeout limits the statements of this command. It exceeds lock_wait_timeout, whose error says more.
+// statementTimeout limits the statements that contain none of the user's SQL. It exceeds lock_wait_timeout, whose error
+// says more.
 const statementTimeout = 90 * time.Second
 
 // Row holds the values of a row by the names of their columns. NULL is "".
@@ -77,16 +80,23 @@ func (c *Conn) Row(ctx context.Context, sql pgsql.Text, args ...string) (Row, er
 	return rows[0], err
 }
 
-// withTimeout runs a statement, and passes its result to read, all within statementTimeout.
-func (c *Conn) withTimeout(ctx context.Context, sql pgsql.Text, args []string, read func(*Stream) error) error {
+// read runs a statement, and passes its result to visit.
+func (c *Conn) read(ctx context.Context, sql pgsql.Text, args []string, visit func(*Stream) error) error {
+	s, err := c.Stream(ctx, sql, args...)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+
+	return visit(s)
+}
+
+// withTimeout is like read, but is limited to statementTimeout.
+func (c *Conn) withTimeout(ctx context.Context, sql pgsql.Text, args []string, visit func(*Stream) error) error {
 	limited, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
 
-	s, err := c.Stream(limited, sql, args...)
-	if err == nil {
-		defer s.Close()
-		err = read(s)
-	}
+	err := c.read(limited, sql, args, visit)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return fmt.Errorf("the server has not answered for %v", statementTimeout)
 	}
@@ -118,9 +128,10 @@ var (
 	textType    = regexp.MustCompile(`(CHAR|BINARY|TEXT|BLOB|ENUM)$`)
 )
 
-// Describe returns the columns of a query without running it.
+// Describe returns the columns of a query. It has no time limit, because the server can evaluate aggregates and
+// subqueries although it returns no rows.
 func (c *Conn) Describe(ctx context.Context, sql pgsql.Text) (columns []Column, err error) {
-	err = c.withTimeout(ctx, pgsql.Format("SELECT * FROM (%s) q LIMIT 0", sql), nil, func(s *Stream) error {
+	err = c.read(ctx, pgsql.Format("SELECT * FROM (%s) q LIMIT 0", sql), nil, func(s *Stream) error {
 		for i := range s.values {
 			columns = append(columns, s.describe(i))
 		}
@@ -223,7 +234,7 @@ func (s *Stream) Close() {
 
 // wrongResult matches the number and the text of the warnings that stand for an error in PostgreSQL. Either a value
 // was replaced, as when CAST turns 'A17' into 0, or the result was cut short.
-var wrongResult = regexp.MustCompile(`^(1292 .*\b(INTEGER|DECIMAL)\b|1105 .*(?i:cast)|(1260|1264|1301|1916|1931) )`)
+var wrongResult = regexp.MustCompile(`^(1292 .*\b(INTEGER|DECIMAL|DOUBLE)\b|1105 .*(?i:cast)|(1260|1264|1301|1916|1931) )`)
 
 // checkWarnings returns an error if the previous query has returned a wrong result.
 func (c *Conn) checkWarnings(ctx context.Context) error {
@@ -233,6 +244,15 @@ func (c *Conn) checkWarnings(ctx context.Context) error {
 			return fmt.Errorf("the result may lack IDs, because the server warns: %s. Correct the query, or exclude such rows with WHERE",
 				pgsql.Printable(w["Message"]))
 		}
+	}
+	if err != nil || len(warnings) > 0 || !c.mayHideWarnings {
+		return err
+	}
+
+	count, err := c.Row(ctx, "SHOW COUNT(*) WARNINGS")
+	if err == nil && count["@@session.warning_count"] != "0" {
+		return fmt.Errorf("the result may lack IDs, because the server hides its warnings about the query with max_error_count = 0. %s",
+			c.HowToGrant("SESSION_VARIABLES_ADMIN", "*.*"))
 	}
 
 	return err

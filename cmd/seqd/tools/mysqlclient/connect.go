@@ -7,7 +7,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -22,13 +25,13 @@ import (
 const connectTimeout = 10 * time.Second
 
 // sessionSettings replace each default of the server that could make a query write, wait indefinitely, fail, or return
-// less than all committed rows in the right order.
+// anything but all committed rows in the right order, or that could hide a warning.
 var sessionSettings = []pgsql.Text{
-	// A binary collation never conflicts with a column's, and makes a key from an expression compare exactly.
-	"SET NAMES utf8mb4 COLLATE utf8mb4_bin",
+	"SET NAMES utf8mb4 COLLATE " + sessionCollation,
 	"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY",
 	pgsql.Format(`SET SESSION autocommit = 1, completion_type = 0, lock_wait_timeout = 60,
   sql_select_limit = 18446744073709551615, sql_big_selects = 1, sql_auto_is_null = 0,
+  sql_notes = 1, sql_mode = REPLACE(@@sql_mode, 'PAD_CHAR_TO_FULL_LENGTH', ''),
   net_write_timeout = %d, wait_timeout = %[1]d,
   max_sort_length = %d, sort_buffer_size = 8388608`,
 		patienceSeconds, MaxSortedBytes+sortOverhead),
@@ -56,7 +59,7 @@ func Connect(ctx context.Context, a *Address, dir string) (*Conn, error) {
 
 	c, err := connect(ctx, a, dir)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", a, explainConnect(err))
+		return nil, fmt.Errorf("%s: %w", a, a.explainConnect(err))
 	}
 
 	return c, nil
@@ -131,6 +134,18 @@ func readPassword(path string) (string, error) {
 	return password, nil
 }
 
+// readPEM returns a file without its byte order mark. It accepts any bytes, because the ca.pem that MySQL generates
+// ends with a NUL.
+func readPEM(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	return io.ReadAll(textfile.NewReader(f))
+}
+
 // tlsConfig returns nil if the connection does not use TLS.
 func (a *Address) tlsConfig(dir string) (*tls.Config, error) {
 	if a.sslMode == sslDisabled {
@@ -140,7 +155,7 @@ func (a *Address) tlsConfig(dir string) (*tls.Config, error) {
 	c := &tls.Config{ServerName: cmp.Or(a.host, "localhost"), InsecureSkipVerify: a.sslMode != sslVerifyIdentity}
 	if a.caFile != "" {
 		path := resolve(dir, a.caFile)
-		content, err := textfile.ReadShared(path)
+		content, err := readPEM(path)
 		if err != nil {
 			return nil, fmt.Errorf("ssl-ca: %w", err)
 		}
@@ -179,6 +194,12 @@ func (c *Conn) prepareSession(ctx context.Context) error {
 		}
 	}
 
+	_, err := c.Rows(ctx, "SET SESSION max_error_count = 65535")
+	c.mayHideWarnings = HasNumber(err, errPrivilegeNeeded) // MySQL restricts that variable.
+	if err != nil && !c.mayHideWarnings {
+		return err
+	}
+
 	row, err := c.Row(ctx,
 		"SELECT @@version AS version, CURRENT_USER() AS account, DATABASE() AS name, @@max_allowed_packet AS packet")
 	if err != nil {
@@ -189,15 +210,18 @@ func (c *Conn) prepareSession(ctx context.Context) error {
 	c.Database = row["name"]
 
 	user, host, _ := strings.CutLast(row["account"], "@")
-	c.account = pgsql.Backquoted(user) + "@" + pgsql.Backquoted(host)
+	c.account = account(user, host)
 
 	c.MaxQueryBytes, err = strconv.Atoi(row["packet"])
 	return err
 }
 
+// deniedAccount matches the account in the message of errDatabaseDenied.
+var deniedAccount = regexp.MustCompile(`'(.*?)'@'(.*?)'`)
+
 // explainConnect adds a remedy to the error of a connection attempt. It also replaces the driver's own remedies, which
 // name parameters that a URL cannot have.
-func explainConnect(err error) error {
+func (a *Address) explainConnect(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("connection timed out after %v. Check the host and port, and that the server is MySQL or MariaDB",
@@ -206,11 +230,20 @@ func explainConnect(err error) error {
 		return errors.New("the server does not support TLS. Enable it there, or add ssl-mode=disabled to the URL if you trust the network")
 	case errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("%w. Use a host name that the certificate has, or add ssl-ca=FILE and ssl-mode=verify_ca to the URL", err)
+	case errors.As(err, new(x509.UnknownAuthorityError)) && a.caFile != "":
+		return fmt.Errorf("the CA in %s did not sign the server's certificate. Get the certificate of the server's CA, which MySQL generates as ca.pem in its data directory",
+			pgsql.Printable(a.caFile))
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w. Name the certificate of the server's CA with ssl-ca=FILE in the URL", err)
 	case errors.Is(err, mysql.ErrCleartextPassword), errors.Is(err, mysql.ErrOldPassword):
 		return errors.New("the account's authentication method would expose the password. Use an account with the server's default method")
 	}
 
-	return translate(err)
+	err = translate(err)
+	if match := deniedAccount.FindStringSubmatch(err.Error()); match != nil && HasNumber(err, errDatabaseDenied) {
+		return fmt.Errorf("%w. Check the name of the database. %s", err,
+			howToGrant("SELECT", pgsql.Backquoted(a.database)+".*", account(match[1], match[2])))
+	}
+
+	return err
 }

@@ -21,6 +21,7 @@ const (
 	errColumnDenied    = 1143
 	errUnknownVariable = 1193
 	errPrivilegeNeeded = 1227
+	errWrongCollation  = 1253
 )
 
 // serverError is an error that the server has sent.
@@ -62,5 +63,14 @@ func (c *Conn) Needs(err error, privilege, object pgsql.Text) error {
 
 // HowToGrant returns a sentence with the statement that grants a privilege to the session's account.
 func (c *Conn) HowToGrant(privilege, object pgsql.Text) string {
-	return fmt.Sprintf("As an administrator, run there: GRANT %s ON %s TO %s;", privilege, object, c.account)
+	return howToGrant(privilege, object, c.account)
+}
+
+func howToGrant(privilege, object, account pgsql.Text) string {
+	return fmt.Sprintf("As an administrator, run there: GRANT %s ON %s TO %s;", privilege, object, account)
+}
+
+// account returns the name of an account in the syntax of GRANT.
+func account(user, host string) pgsql.Text {
+	return pgsql.Backquoted(user) + "@" + pgsql.Backquoted(host)
 }

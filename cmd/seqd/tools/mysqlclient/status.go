@@ -19,6 +19,22 @@ func (c *Conn) IsReadOnly(ctx context.Context) (bool, error) {
 	return slices.ContainsFunc(settings, func(r Row) bool { return r["Value"] != "OFF" }), err
 }
 
+// HasOtherPrimaries reports whether the server is a node of a cluster in which others accept writes too, which is
+// either Galera or Group Replication in multi-primary mode.
+func (c *Conn) HasOtherPrimaries(ctx context.Context) (bool, error) {
+	rows, err := c.Rows(ctx, `SHOW VARIABLES WHERE Variable_name IN
+  ('wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode')`)
+
+	value := map[string]string{}
+	for _, r := range rows {
+		value[r["Variable_name"]] = r["Value"]
+	}
+
+	isGalera := value["wsrep_on"] == "ON" && value["wsrep_provider"] != "none"
+	isInGroup := value["group_replication_group_name"] != ""
+	return isGalera || (isInGroup && value["group_replication_single_primary_mode"] == "OFF"), err
+}
+
 // Replication is the state of all channels through which a server replicates from others.
 type Replication struct {
 	IsReplica         bool
