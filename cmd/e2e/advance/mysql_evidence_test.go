@@ -40,11 +40,12 @@ func TestMySQLAutoIncrement(t *testing.T) {
 		"named":          {"", "{query: SELECT id FROM v, table: T, column: ID}", warned, passed, "51"},
 		"several named": {"; CREATE TABLE e (id int)", "{query: SELECT max(id) FROM t, table: [e, shop.t]}", warned,
 			passed, "51"},
-		"named with alias":  {"", "{query: SELECT o.id FROM t o WHERE id > 0, table: t}", warned, passed, "51"},
-		"named archive":     {"; CREATE TABLE e (id int)", "{query: SELECT id FROM t, table: e}", warned, passed, "51"},
-		"surrogate":         {"", "{query: SELECT number FROM t WHERE id > 0, table: t}", clean, "last ID 8", "9"},
-		"surrogate's name":  {"", "{query: SELECT number AS id FROM t, table: t}", failed, `add "column: id"`, "1"},
-		"surrogate named":   {"", "{query: SELECT number FROM t, table: t, column: id}", failed, "Remove that field", "1"},
+		"named with alias": {"", "{query: SELECT o.id FROM t o WHERE id > 0, table: t}", warned, passed, "51"},
+		"named archive":    {"; CREATE TABLE e (id int)", "{query: SELECT id FROM t, table: e}", warned, passed, "51"},
+		"surrogate":        {"", "{query: SELECT number FROM t WHERE id > 0, table: t}", clean, "last ID 8", "9"},
+		"surrogate's name": {"", "{query: SELECT number AS id FROM t, table: t}", failed, `add "column: id"`, "1"},
+		"surrogate named": {"", "{query: SELECT number FROM t, table: t, column: id}", failed,
+			"Remove that field", "1"},
 		"misspelled column": {"", "{query: SELECT id FROM v, table: t, column: di}", failed, "sees no column", "1"},
 		"named none":        {"", "{query: SELECT id FROM v, table: none}", clean, "last ID 2", "3"},
 		"named view":        {"", "{query: SELECT id FROM v, table: v}", failed, "is a view", "1"},
@@ -273,7 +274,8 @@ func TestMySQLWriters(t *testing.T) {
 
 	if !s.IsMariaDB {
 		t.Run("multi-primary", func(t *testing.T) {
-			m := newMySQLShop(t, s, plainSequence, table+"; INSTALL PLUGIN group_replication SONAME 'group_replication.so'")
+			m := newMySQLShop(t, s, plainSequence, table)
+			m.db.Exec("INSTALL PLUGIN group_replication SONAME 'group_replication.so'")
 			defer m.db.Exec("UNINSTALL PLUGIN group_replication")
 
 			m.db.Exec("SET GLOBAL group_replication_group_name = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa'")

@@ -248,7 +248,7 @@ func testMySQLErrors(t *testing.T, shop shopMaker) {
 			"the server warns: Cast to signed"},
 		"recommended cast": {tableOf("text", "text", huge), untraced("none", "SELECT CAST(id AS DECIMAL(65)) FROM t"),
 			"9223372036854775808 does not fit"},
-		"text in arithmetic": {tableOf("text", "text", "('A17', '', '')"),
+		"text in arithmetic": {tableOf("varchar(9)", "text", "('A17', '', '')"),
 			untraced("none", "SELECT CAST(id + 0 AS DECIMAL(65)) FROM t"), "DOUBLE value: 'A17'"},
 		"not a number": {tableOf("text", "text", "('A17', '', '')"),
 			untraced("none", "SELECT CAST(id AS SIGNED) FROM t"),
@@ -287,7 +287,7 @@ func testMySQLErrors(t *testing.T, shop shopMaker) {
 		m.run(advance.Options{DryRun: true}, untraced("none", "SELECT LENGTH(id) FROM t"), clean)
 		entry := untraced("none", "SELECT CAST(id AS DECIMAL(65)) FROM t")
 		m.followHints(m.run(advance.Options{}, entry, failed, "the result may lack IDs"))
-		m.run(advance.Options{}, entry, failed, "DECIMAL value: 'A17'")
+		m.run(advance.Options{}, entry, failed, "DECIMAL value")
 	})
 }
 

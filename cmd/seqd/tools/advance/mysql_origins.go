@@ -154,8 +154,9 @@ func (m *mysql) addSelected(
 	}
 
 	if sequence, found := strings.CutPrefix(definition["Default"], "nextval("); found {
+		keys := strings.Repeat("'KEY', ", e.width-1)
 		problem = fmt.Sprintf(`selects a column whose default is a sequence. Replace it with the list [{query: "SELECT …", table: none}, {query: %q, table: none}]`,
-			"SELECT "+strings.Repeat("'KEY', ", e.width-1)+"next_not_cached_value - 1 FROM "+strings.TrimSuffix(sequence, ")"))
+			"SELECT "+keys+"next_not_cached_value - 1 FROM "+strings.TrimSuffix(sequence, ")"))
 	}
 
 	added, err = m.addColumn(ctx, e, q, t, definition["Field"])

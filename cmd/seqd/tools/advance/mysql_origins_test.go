@@ -57,7 +57,8 @@ func FuzzSelectedColumn(f *testing.F) {
 			return
 		}
 
-		match := tableOnly.FindStringSubmatch(pgsql.Backquoted(s.table).String() + "." + pgsql.Backquoted(s.column).String())
+		quoted := pgsql.Backquoted(s.table) + "." + pgsql.Backquoted(s.column)
+		match := tableOnly.FindStringSubmatch(quoted.String())
 		if match == nil || unquote(match[1]) != s.table || unquote(match[2]) != s.column {
 			t.Errorf("%q: the names %q and %q have become %q", sql, s.table, s.column, match)
 		}

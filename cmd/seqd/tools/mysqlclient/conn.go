@@ -234,7 +234,8 @@ func (s *Stream) Close() {
 
 // wrongResult matches the number and the text of the warnings that stand for an error in PostgreSQL. Either a value
 // was replaced, as when CAST turns 'A17' into 0, or the result was cut short.
-var wrongResult = regexp.MustCompile(`^(1292 .*\b(INTEGER|DECIMAL|DOUBLE)\b|1105 .*(?i:cast)|(1260|1264|1301|1916|1931) )`)
+var wrongResult = regexp.MustCompile(
+	`^((1292|1366) .*\b(INTEGER|DECIMAL|DOUBLE)\b|1105 .*(?i:cast)|(1260|1264|1301|1916|1931) )`)
 
 // checkWarnings returns an error if the previous query has returned a wrong result.
 func (c *Conn) checkWarnings(ctx context.Context) error {
