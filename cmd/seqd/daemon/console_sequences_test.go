@@ -62,13 +62,12 @@ func TestFirstReservationIsNoWarning(t *testing.T) {
 		t.Errorf("a recent reservation causes %d warnings", n)
 	}
 
-	f.settled.Store(math.MaxUint64) // The statistics have been evicted, so the leader reads the exact position.
-	for _, want := range []int{0, 1} {
-		f.expires = time.Time{}
-		if n := f.survey().ending; n != want {
-			t.Errorf("an old reservation causes %d warnings, want %d", n, want)
-		}
-		conn.Exec("SELECT nextval('small') FROM generate_series(1, 19 * $1::int)", 1-want)
+	conn.Exec("CREATE SEQUENCE low MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1 MINVALUE -20")
+	conn.Exec("SELECT nextval('down'), seqd.nextval_range('low', 900)")
+	f.settled.Store(math.MaxUint64) // The statistics have been evicted, so only the reservations are known.
+	f.expires = time.Time{}
+	if s := f.survey(); s.ending != 1 || s.levels[0].seq.Name != "low" {
+		t.Errorf("old reservations cause %d warnings, want one for the sequence low", s.ending)
 	}
 }
 

@@ -78,7 +78,7 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 			if !known {
 				u = &engine.SequenceUse{ID: id}
 			}
-			reserved := f.catchUp(seq, u, known) && u.Position.Serial > u.Position.Epoch
+			f.catchUp(seq, u, known)
 
 			if schemas[seq.Schema] == nil {
 				schema, _ := db.SchemaByOID(seq.Schema)
@@ -86,13 +86,6 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 			}
 
 			l := f.levelOf(db, seq, u, now)
-			if reserved && !known && (l.nearlyExhausted || l.exhausted) { // The statistics were evicted.
-				if at, ok := f.track(id); ok {
-					u.Position = at
-					l = f.levelOf(db, seq, u, now)
-				}
-			}
-
 			l.schemaName = schemas[seq.Schema]
 			isLow, isAhead := s.count(&l), f.tooFarAhead(&l)
 			if isAhead {
@@ -136,7 +129,8 @@ func (s *survey) count(l *fillLevel) (low bool) {
 // has done so.
 //
 // It ignores a recent reservation, for which statistics are about to arrive. The first reservation of a small sequence
-// covers all its values, and would cause a false alarm.
+// covers all its values, and would cause a false alarm. For the same reason, it takes back the values that an idle
+// sequence can have reserved, if the statistics have been evicted.
 func (f *exhaustionMonitor) catchUp(seq *engine.Sequence, u *engine.SequenceUse, known bool) bool {
 	at, ok := f.replicated(u.ID)
 	if known && at.Epoch <= u.Position.Epoch {
@@ -148,6 +142,12 @@ func (f *exhaustionMonitor) catchUp(seq *engine.Sequence, u *engine.SequenceUse,
 			u.Position.State = sequence.State{LastValue: seq.Params.Start}
 		}
 		return false
+	}
+
+	if isReservation := at.Serial > at.Epoch; isReservation && !known {
+		back := seq.Params
+		back.Increment, back.Cycle = -back.Increment, false
+		at.State = sequence.Skip(back, at.State, sequence.LogVals)
 	}
 
 	u.Position = at

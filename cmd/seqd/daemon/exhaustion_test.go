@@ -142,7 +142,6 @@ func manualMonitor(m *member) (*exhaustionMonitor, *bytes.Buffer) {
 		catalog:    m.node.Catalog,
 		leads:      m.node.Serving,
 		warned:     m.recordWarning,
-		track:      m.track,
 		replicated: m.node.Replicated,
 		restored:   m.node.RestoredFromArchive,
 		used:       0.8,
