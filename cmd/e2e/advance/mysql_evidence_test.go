@@ -45,7 +45,9 @@ func TestMySQLAutoIncrement(t *testing.T) {
 		"surrogate":        {"", "{query: SELECT number FROM t WHERE id > 0, table: t}", clean, "last ID 8", "9"},
 		"surrogate's name": {"", "{query: SELECT number AS id FROM t, table: t}", failed, `add "column: id"`, "1"},
 		"surrogate named": {"", "{query: SELECT number FROM t, table: t, column: id}", failed,
-			"Remove that field", "1"},
+			"add a query that selects it", "1"},
+		"UNION": {"", "{query: SELECT number FROM t UNION ALL SELECT id FROM t, table: t}", failed,
+			`add "column: id"`, "1"},
 		"misspelled column": {"", "{query: SELECT id FROM v, table: t, column: di}", failed, "sees no column", "1"},
 		"named none":        {"", "{query: SELECT id FROM v, table: none}", clean, "last ID 2", "3"},
 		"named view":        {"", "{query: SELECT id FROM v, table: v}", failed, "is a view", "1"},
@@ -182,6 +184,8 @@ func TestMySQLAutoIncrement(t *testing.T) {
 				"CREATE SEQUENCE q CACHE 10; CREATE TABLE t (id int DEFAULT (NEXT VALUE FOR q)); "+
 					"INSERT INTO t VALUES ()")
 			out := m.run(advance.Options{}, mysqlPlain, doubted, "default is a sequence")
+			m.run(advance.Options{}, mysqlEntry("none", "{query: SELECT id FROM t WHERE id > 0, table: t, column: id}"),
+				doubted, "default is a sequence")
 			hinted := strings.Replace(regexp.MustCompile(`\[\{.*\}\]`).FindString(out), "…", "id FROM t", 1)
 			m.run(advance.Options{}, mysqlEntry("none", hinted), clean, "at 10")
 		})

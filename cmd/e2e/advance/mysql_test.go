@@ -349,6 +349,7 @@ func testMySQLCollations(t *testing.T, shop shopMaker) {
 		"GROUP BY":            {anyCase, "SELECT k, max(id) FROM t GROUP BY k", doubted, "groups its keys"},
 		"DISTINCT":            {anyCase, "SELECT DISTINCT k, id FROM t", doubted, "groups its keys"},
 		"UNION":               {anyCase, "SELECT k, id FROM t UNION SELECT k, id FROM t", doubted, "groups its keys"},
+		"groups of a cast":    {anyCase, "SELECT CAST(k AS CHAR), max(id) FROM t GROUP BY k", doubted, "groups its keys"},
 		"exact groups":        {exact, "SELECT k, max(id) FROM t GROUP BY k", clean, "2 keys"},
 		"groups of integers":  {anyCase, "SELECT CAST(id AS CHAR), max(id) FROM t GROUP BY id", clean, "1 key"},
 	} {
@@ -357,6 +358,12 @@ func testMySQLCollations(t *testing.T, shop shopMaker) {
 			m.run(advance.Options{}, untraced("counters", c.query), c.outcome, c.message)
 		})
 	}
+
+	t.Run("casts in two queries", func(t *testing.T) {
+		m := shop(t, keyedSequence, tableOf("int", anyCase, "(5, 'Acme', ''), (6, 'acme', '')"))
+		const query = `{query: "SELECT CAST(k AS CHAR), id FROM t WHERE id = %d", table: none}`
+		m.run(advance.Options{}, mysqlEntry("counters", fmt.Sprintf("["+query+", "+query+"]", 5, 6)), failed, "are one key")
+	})
 
 	t.Run("literal beside exact keys", func(t *testing.T) {
 		m := shop(t, keyedSequence, tableOf("int", exact, "(5, 'Acme', ''), (5, 'acme', '')"))

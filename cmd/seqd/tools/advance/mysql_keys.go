@@ -42,23 +42,19 @@ func (m *mysql) checkKeys(ctx context.Context, e *evidence, k keyedQueries, all 
 	}
 
 	var checked [][]collation
+	assumed := k // An assumption says nothing about the keys of queries that have a collation.
+	assumed.queries = nil
 	for _, q := range k.queries {
 		collations, err := m.collations(ctx, k, q)
 		if err != nil {
 			return err
 		}
-
-		if slices.ContainsFunc(collations, collation.mergesSpellings) && grouping.MatchString(q.sql.String()) {
-			e.doubt("the query on line %d groups its keys under a collation that can hide a second spelling, such as acme beside Acme, for which seqd would repeat numbers. "+
-				"Select all rows, without GROUP BY or DISTINCT, and write UNION ALL instead of UNION", q.line)
+		if err := m.checkGrouping(ctx, e, k, q, collations); err != nil {
+			return err
 		}
 
 		if !slices.ContainsFunc(collations, func(c collation) bool { return !c.isAssumed }) {
-			own := k // An assumption says nothing about the keys of other queries.
-			own.queries = []query{q}
-			if err := m.checkSpellings(ctx, own, collations, nil); err != nil {
-				return err
-			}
+			assumed.queries = append(assumed.queries, q)
 			continue
 		}
 		if slices.ContainsFunc(checked, func(c []collation) bool { return slices.Equal(c, collations) }) {
@@ -74,6 +70,45 @@ func (m *mysql) checkKeys(ctx context.Context, e *evidence, k keyedQueries, all 
 		}
 	}
 
+	if assumed.queries == nil {
+		return nil
+	}
+	return m.checkSpellings(ctx, assumed, slices.Repeat([]collation{assumedCollation}, k.keyColumns), nil)
+}
+
+// checkGrouping doubts a query that may return only one of two spellings. If a cast hides the collation, that depends
+// on whether a key has a letter, because most such casts convert integers.
+func (m *mysql) checkGrouping(ctx context.Context, e *evidence, k keyedQueries, q query, collations []collation) error {
+	if !grouping.MatchString(q.sql.String()) {
+		return nil
+	}
+
+	hides := slices.ContainsFunc(collations, collation.mergesSpellings)
+	for i, name := range keyNames(k.keyColumns) {
+		if hides || !collations[i].isAssumed {
+			continue
+		}
+
+		result, err := m.conn.Stream(ctx, pgsql.Format(
+			"SELECT 1 FROM %s WHERE HEX(LOWER(%s)) <> HEX(UPPER(%[2]s)) LIMIT 1", k.from(mysqlDialect, q), name))
+		if err != nil {
+			return err
+		}
+
+		row, err := result.Next()
+		if hides = row != nil; hides {
+			_, err = result.Next() // Closing an unfinished result would close the connection.
+		}
+		result.Close()
+		if err != nil {
+			return err
+		}
+	}
+
+	if hides {
+		e.doubt("the query on line %d groups its keys under a collation that can hide a second spelling, such as acme beside Acme, for which seqd would repeat numbers. "+
+			"Select all rows, without GROUP BY or DISTINCT, and write UNION ALL instead of UNION", q.line)
+	}
 	return nil
 }
 

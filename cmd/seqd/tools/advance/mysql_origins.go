@@ -37,6 +37,8 @@ var (
 		`(\s*\)\s*|\s+)from\s+` + mysqlTable + `(\s*$|\s*,|\s+(?:as\s+)?` + mysqlName + `)`)
 	// readsTable matches a query that is not a constant.
 	readsTable = regexp.MustCompile(`(?i)\b(from|table)\b`)
+	// hasBranches matches a query whose numbers can come from several columns.
+	hasBranches = regexp.MustCompile(`(?i)\bunion\b`)
 	// hidesStructure matches what could make the end of a query a comment, or a branch of a UNION.
 	hidesStructure = regexp.MustCompile(`(?i)\b(select|union|from)\b|--|#|/\*`)
 )
@@ -81,7 +83,7 @@ type selection struct {
 // selectedColumn returns the selection of a query that matches selectFrom.
 func selectedColumn(sql pgsql.Text) (s selection, found bool) {
 	match := selectFrom.FindStringSubmatch(sql.String())
-	if match == nil {
+	if match == nil || hasBranches.MatchString(sql.String()) {
 		return s, false
 	}
 
@@ -98,9 +100,9 @@ func selectedColumn(sql pgsql.Text) (s selection, found bool) {
 	return s, isWholeColumn && isOfTable && !hidesStructure.MatchString(others)
 }
 
-// untraceable formats the doubt about a query whose generator is unknown, given the reason.
-const untraceable = `cannot be traced to its generator, because %s. ` +
-	`If the selected number is itself an AUTO_INCREMENT column, or a copy of one, write {query: "SELECT …", table: TABLE, column: COLUMN}. ` +
+// untraceable formats the doubt about a query whose generator is unknown, given its line and the reason.
+const untraceable = `seqd may return the IDs of deleted rows. The query on line %d cannot be traced to its generator, because %s. ` +
+	`If the selected number is itself a column with AUTO_INCREMENT or a sequence, or a copy of one, write {query: "SELECT …", table: TABLE, column: COLUMN}. ` +
 	`Otherwise, as for an invoice number beside a surrogate ID, write {query: "SELECT …", table: none}`
 
 // trace doubts a query of unknown origin in every run, because no position in seqd shows that its generator was passed.
@@ -111,9 +113,9 @@ func (m *mysql) trace(ctx context.Context, e *evidence, q query, _ []resultColum
 	}
 
 	var selected *column
-	problem := fmt.Sprintf(untraceable, "it does not have the form SELECT column FROM table")
+	reason := "it does not have the form SELECT column FROM table"
 	if s, found := selectedColumn(q.sql); found && (s.isPlain || q.tables != nil) {
-		if selected, problem, err = m.addSelected(ctx, e, q, s); err != nil {
+		if selected, reason, err = m.addSelected(ctx, e, q, s); err != nil {
 			return err
 		}
 	}
@@ -127,19 +129,23 @@ func (m *mysql) trace(ctx context.Context, e *evidence, q query, _ []resultColum
 		return nil
 	}
 
-	followsClock := e.result.sequence != nil && e.result.sequence.values == "time"
-	if problem != "" && !followsClock && readsTable.MatchString(q.sql.String()) {
-		e.doubt("seqd may return the IDs of deleted rows. The query on line %d %s", q.line, problem)
+	if reason != "" && !e.followsClock() && readsTable.MatchString(q.sql.String()) {
+		e.doubt(untraceable, q.line, reason)
 	}
 
 	return nil
 }
 
-// addSelected adds the column that a query selects, and returns it if it belongs to a table. If that does not show the
-// origin of the IDs, the problem continues a sentence about the query.
+// followsClock reports whether the IDs are time-ordered, and thus far above those of an old generator.
+func (e *evidence) followsClock() bool {
+	return e.result.sequence != nil && e.result.sequence.values == "time"
+}
+
+// addSelected adds the column that a query selects, and returns it if it belongs to a table. Otherwise it returns the
+// reason for the doubt "untraceable".
 func (m *mysql) addSelected(
 	ctx context.Context, e *evidence, q query, s selection,
-) (added *column, problem string, err error) {
+) (added *column, reason string, err error) {
 	t, err := m.readTable(ctx, s.tableName)
 	if err != nil {
 		return nil, "", err
@@ -148,19 +154,13 @@ func (m *mysql) addSelected(
 	definition := t.column(s.column)
 	switch {
 	case t.isView():
-		return nil, fmt.Sprintf(untraceable, "it reads a view"), nil
+		return nil, "it reads a view", nil
 	case definition == nil:
-		return nil, fmt.Sprintf(untraceable, "it selects no column of its table"), nil
-	}
-
-	if sequence, found := strings.CutPrefix(definition["Default"], "nextval("); found {
-		keys := strings.Repeat("'KEY', ", e.width-1)
-		problem = fmt.Sprintf(`selects a column whose default is a sequence. Replace it with the list [{query: "SELECT …", table: none}, {query: %q, table: none}]`,
-			"SELECT "+keys+"next_not_cached_value - 1 FROM "+strings.TrimSuffix(sequence, ")"))
+		return nil, "it selects no column of its table", nil
 	}
 
 	added, err = m.addColumn(ctx, e, q, t, definition["Field"])
-	return added, problem, err
+	return added, "", err
 }
 
 // addNamed adds the column of a table that the file names. The argument "selected" is a result of addSelected.
@@ -176,9 +176,11 @@ func (m *mysql) addNamed(ctx context.Context, e *evidence, q query, name tableNa
 	}
 
 	if selected != nil && t.tableName == (tableName{selected.schema, selected.table}) {
-		if q.column != "" && !strings.EqualFold(q.column, selected.column) && len(*q.tables) == 1 {
-			return refuse(`the query selects %s, but the field "column" names %s. Remove that field`,
-				pgsql.Backquoted(selected.column), pgsql.Backquoted(q.column))
+		meansThisTable := len(*q.tables) == 1 || t.column(q.column) != nil
+		if q.column != "" && !strings.EqualFold(q.column, selected.column) && meansThisTable {
+			return refuse(`the query selects %s, but the field "column" names %s. If the numbers are copies of %[2]s, add a query that selects it from %s. `+
+				`In any case, remove the field "column"`,
+				pgsql.Backquoted(selected.column), pgsql.Backquoted(q.column), t.sql())
 		}
 		return nil
 	}
@@ -221,6 +223,13 @@ func (m *mysql) addColumn(ctx context.Context, e *evidence, q query, t *mysqlTab
 	c.lowest = described[0].lowest
 	c.highest = described[0].highest
 	e.columns = append(e.columns, c)
+
+	if sequence, found := strings.CutPrefix(t.column(name)["Default"], "nextval("); found && !e.followsClock() {
+		keys := strings.Repeat("'KEY', ", e.width-1)
+		e.doubt(`seqd may return the IDs of deleted rows. The query on line %d reads a column whose default is a sequence. `+
+			`Replace it with the list [{query: "SELECT …", table: none}, {query: %q, table: none}]`,
+			q.line, "SELECT "+keys+"next_not_cached_value - 1 FROM "+strings.TrimSuffix(sequence, ")"))
+	}
 
 	m.checkEngine(e, t)
 	return c, nil
