@@ -261,11 +261,10 @@ func (f *sequenceFinder) describe(found located) *console.Sequence {
 	f.work.Step()
 	use, known := f.access.member.usage.Get(id)
 	use.ID = id
-	reserved := f.exhaustion.catchUp(seq, &use, known)
+	l, reserved := f.exhaustion.presentLevel(db, seq, &use, known, f.now.UnixMicro())
 	cached := seq.Params.Cache > 1 || seq.Order == engine.OrderNode || seq.Offline() > 0
 
 	schema, _ := db.SchemaByOID(seq.Schema)
-	l := f.exhaustion.levelOf(db, seq, &use, f.now.UnixMicro())
 	s := &console.Sequence{
 		Database:   db.Name,
 		Name:       shownName(schema.Name, seq.Name),

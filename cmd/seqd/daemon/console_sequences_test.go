@@ -62,12 +62,19 @@ func TestFirstReservationIsNoWarning(t *testing.T) {
 		t.Errorf("a recent reservation causes %d warnings", n)
 	}
 
-	conn.Exec("CREATE SEQUENCE low MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1 MINVALUE -20")
-	conn.Exec("SELECT nextval('down'), seqd.nextval_range('low', 900)")
-	f.settled.Store(math.MaxUint64) // The statistics have been evicted, so only the reservations are known.
-	f.expires = time.Time{}
-	if s := f.survey(); s.ending != 1 || s.levels[0].seq.Name != "low" {
-		t.Errorf("old reservations cause %d warnings, want one for the sequence low", s.ending)
+	conn.Exec("CREATE SEQUENCE low MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1 MINVALUE -20; CREATE SEQUENCE used MAXVALUE 20")
+	conn.Exec("SELECT nextval('down'), seqd.nextval_range('low', 900), seqd.nextval_range('used', 20)")
+	f.settled.Store(math.MaxUint64) // The statistics have been evicted.
+	for _, want := range []string{"used low ", "low "} {
+		f.expires = time.Time{}
+		got := ""
+		for _, l := range f.survey().levels {
+			got += l.seq.Name + " "
+		}
+		if got != want {
+			t.Errorf("old reservations cause warnings for %q, want %q", got, want)
+		}
+		f.exact = func(engine.SequenceID) (at engine.Position, ok bool) { return at, false } // as on a follower
 	}
 }
 

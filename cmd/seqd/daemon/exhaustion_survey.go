@@ -78,14 +78,13 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 			if !known {
 				u = &engine.SequenceUse{ID: id}
 			}
-			f.catchUp(seq, u, known)
 
 			if schemas[seq.Schema] == nil {
 				schema, _ := db.SchemaByOID(seq.Schema)
 				schemas[seq.Schema] = &schemaName{db.Name, schema.Name}
 			}
 
-			l := f.levelOf(db, seq, u, now)
+			l, _ := f.presentLevel(db, seq, u, known, now)
 			l.schemaName = schemas[seq.Schema]
 			isLow, isAhead := s.count(&l), f.tooFarAhead(&l)
 			if isAhead {
@@ -125,12 +124,38 @@ func (s *survey) count(l *fillLevel) (low bool) {
 	return low
 }
 
+// presentLevel is like levelOf, after catchUp, whose result it also returns.
+//
+// If the statistics have been evicted, a reservation alone must not cause a warning. The leader then reads the exact
+// position. A follower takes back the values that an idle sequence can have reserved, and learns of any warning that it
+// misses from the statistics that the leader's warning creates.
+func (f *exhaustionMonitor) presentLevel(
+	db *engine.Database, seq *engine.Sequence, u *engine.SequenceUse, known bool, now int64,
+) (l fillLevel, replicated bool) {
+	replicated = f.catchUp(seq, u, known)
+	l = f.levelOf(db, seq, u, now)
+	at := u.Position
+	if known || at.Serial <= at.Epoch || !(l.nearlyExhausted || l.exhausted) {
+		return l, replicated
+	}
+
+	var ok bool
+	if u.Position, ok = f.exact(u.ID); !ok {
+		back := seq.Params
+		back.Increment, back.Cycle = -back.Increment, false
+		u.Position.State = sequence.Skip(back, at.State, sequence.LogVals)
+	}
+
+	l = f.levelOf(db, seq, u, now)
+	l.state = at.State
+	return l, replicated
+}
+
 // catchUp sets the position in u to the replicated one, if the statistics are missing or older. It reports whether it
 // has done so.
 //
 // It ignores a recent reservation, for which statistics are about to arrive. The first reservation of a small sequence
-// covers all its values, and would cause a false alarm. For the same reason, it takes back the values that an idle
-// sequence can have reserved, if the statistics have been evicted.
+// covers all its values, and would cause a false alarm.
 func (f *exhaustionMonitor) catchUp(seq *engine.Sequence, u *engine.SequenceUse, known bool) bool {
 	at, ok := f.replicated(u.ID)
 	if known && at.Epoch <= u.Position.Epoch {
@@ -142,12 +167,6 @@ func (f *exhaustionMonitor) catchUp(seq *engine.Sequence, u *engine.SequenceUse,
 			u.Position.State = sequence.State{LastValue: seq.Params.Start}
 		}
 		return false
-	}
-
-	if isReservation := at.Serial > at.Epoch; isReservation && !known {
-		back := seq.Params
-		back.Increment, back.Cycle = -back.Increment, false
-		at.State = sequence.Skip(back, at.State, sequence.LogVals)
 	}
 
 	u.Position = at

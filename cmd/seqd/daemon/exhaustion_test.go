@@ -141,6 +141,7 @@ func manualMonitor(m *member) (*exhaustionMonitor, *bytes.Buffer) {
 		uses:       m.usage.List,
 		catalog:    m.node.Catalog,
 		leads:      m.node.Serving,
+		exact:      m.exactPosition,
 		warned:     m.recordWarning,
 		replicated: m.node.Replicated,
 		restored:   m.node.RestoredFromArchive,
