@@ -38,7 +38,7 @@ var (
 	// readsTable matches a query that is not a constant.
 	readsTable = regexp.MustCompile(`(?i)\b(from|table)\b`)
 	// hasBranches matches a query whose numbers can come from several columns.
-	hasBranches = regexp.MustCompile(`(?i)\bunion\b`)
+	hasBranches = regexp.MustCompile(`(?i)[\s)]union[\s(]`)
 	// hidesStructure matches what could make the end of a query a comment, or a branch of a UNION.
 	hidesStructure = regexp.MustCompile(`(?i)\b(select|union|from)\b|--|#|/\*`)
 )
@@ -178,8 +178,8 @@ func (m *mysql) addNamed(ctx context.Context, e *evidence, q query, name tableNa
 	if selected != nil && t.tableName == (tableName{selected.schema, selected.table}) {
 		meansThisTable := len(*q.tables) == 1 || t.column(q.column) != nil
 		if q.column != "" && !strings.EqualFold(q.column, selected.column) && meansThisTable {
-			return refuse(`the query selects %s, but the field "column" names %s. If the numbers are copies of %[2]s, add a query that selects it from %s. `+
-				`In any case, remove the field "column"`,
+			return refuse(`the query selects %s, but the field "column" names %s. If the numbers are copies of %[2]s, add a query that selects it from %s, and remove the field "column". `+
+				`Otherwise remove that table from the field "table", or write "table: none"`,
 				pgsql.Backquoted(selected.column), pgsql.Backquoted(q.column), t.sql())
 		}
 		return nil
