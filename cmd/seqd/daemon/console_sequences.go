@@ -93,7 +93,7 @@ func (f *sequenceFinder) addLevels() {
 		return cmp.Or(cmp.Compare(b.current, a.current), cmp.Compare(b.perSecond, a.perSecond))
 	})
 	soonest := top(func(a, b *fillLevel) int { return cmp.Compare(a.lasts, b.lasts) })
-	ahead := top(func(a, b *fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) })
+	ahead := top(furthestAheadFirst)
 
 	for i := range f.survey.levels {
 		l := &f.survey.levels[i]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"seqd/cmd/seqd/daemon/console"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/oneproc"
@@ -63,7 +64,8 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 		low:    map[engine.SequenceID]bool{},
 		ahead:  map[engine.SequenceID]bool{},
 	}
-	low, ahead := shortlist{order: mostUsedFirst}, shortlist{order: furthestAheadFirst}
+	low := console.Top[*fillLevel]{Max: shownEnding, Compare: func(a, b *fillLevel) int { return mostUsedFirst(*a, *b) }}
+	ahead := console.Top[*fillLevel]{Max: shownEnding, Compare: furthestAheadFirst}
 	now := time.Now().UnixMicro()
 	seen := 0
 	for db := range f.catalog().Databases {
@@ -95,14 +97,17 @@ func (f *exhaustionMonitor) readAll(work *oneproc.Background) survey {
 			case known:
 				s.levels = append(s.levels, l)
 			case isLow:
-				low.add(l)
+				low.Add(new(l))
 			case isAhead:
-				ahead.add(l)
+				ahead.Add(new(l))
 			}
 		}
 	}
 
-	s.levels = slices.Concat(s.levels, low.first(), ahead.first())
+	for _, l := range slices.Concat(low.List, ahead.List) {
+		s.levels = append(s.levels, *l)
+	}
+
 	slices.SortFunc(s.levels, func(a, b fillLevel) int {
 		if seen++; seen%64 == 0 {
 			work.Step()
@@ -178,21 +183,4 @@ func mostUsedFirst(a, b fillLevel) int {
 		cmp.Compare(a.id.Database, b.id.Database), cmp.Compare(a.id.Sequence, b.id.Sequence))
 }
 
-func furthestAheadFirst(a, b fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) }
-
-// shortlist keeps the first shownEnding of any number of levels.
-type shortlist struct {
-	order  func(a, b fillLevel) int
-	levels []fillLevel
-}
-
-func (s *shortlist) add(l fillLevel) {
-	if s.levels = append(s.levels, l); len(s.levels) == 2*shownEnding {
-		s.levels = s.first()
-	}
-}
-
-func (s *shortlist) first() []fillLevel {
-	slices.SortFunc(s.levels, s.order)
-	return s.levels[:min(len(s.levels), shownEnding)]
-}
+func furthestAheadFirst(a, b *fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) }
