@@ -22,9 +22,12 @@ func ShowConstants(text string, show func(literal, typ string, array bool) strin
 	return boundConstant.ReplaceAllStringFunc(text, func(found string) string {
 		literal, typ, _ := strings.Cut(found[1:], "'::")
 		shown := show(literal, typ, strings.HasSuffix(literal, "}"))
-		return "'" + strings.ReplaceAll(shown, "'", "''") + "'::" + typ
+		return quoteLiteral(shown) + "::" + typ
 	})
 }
+
+// quoteLiteral returns text as an SQL string literal.
+func quoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 // EachConstant calls visit for each OID in the constants that ShowConstants finds.
 func EachConstant(text string, visit func(oid OID, typ string, array bool)) {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"slices"
-	"strings"
 
 	"seqd/protocol/sqlstate"
 )
@@ -62,7 +61,7 @@ const (
 // ErrMissingArgument returns the error for a call that lacks an argument which the option "keys" requires. The hint
 // calls the sequence by the given SQL name.
 func ErrMissingArgument(seq *Sequence, name, argument string) *sqlstate.Error {
-	literal := "'" + strings.ReplaceAll(name, "'", "''") + "'"
+	literal := quoteLiteral(name)
 	err := sqlstate.Errorf(sqlstate.InvalidParameterValue,
 		"sequence \"%s\" requires a %s, because it has the option keys=%s", seq.Name, argument, seq.KeyUse())
 	if seq.KeyUse() == CounterKeys {
