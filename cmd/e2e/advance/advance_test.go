@@ -25,11 +25,14 @@ func advanceFile(ids, a, b *tooltest.Database, entries string) string {
 }
 
 // entryOf returns the section "sequences" for a sequence named s, whose query runs in both databases.
-func entryOf(keys, query string) string {
+func entryOf(keys, query string) string { return entryWith(keys, fmt.Sprintf("'a, b': %q", query)) }
+
+// entryWith is like entryOf, given the contents of the field "queries" in YAML.
+func entryWith(keys, queries string) string {
 	if keys != "none" {
 		keys += ", queries-without-key: none"
 	}
-	return fmt.Sprintf("sequences: {s: {keys: %s, queries: {'a, b': %q}}}", keys, query)
+	return fmt.Sprintf("sequences: {s: {keys: %s, queries: {%s}}}", keys, queries)
 }
 
 const (

@@ -116,12 +116,7 @@ func (m *mysqlShop) followHints(out string) {
 }
 
 // mysqlEntry returns the section "sequences" for a sequence named s. The queries are in the syntax of YAML.
-func mysqlEntry(keys, queries string) string {
-	if keys != "none" {
-		keys += ", queries-without-key: none"
-	}
-	return fmt.Sprintf("sequences: {s: {keys: %s, queries: {a: %s}}}", keys, queries)
-}
+func mysqlEntry(keys, queries string) string { return entryWith(keys, "a: "+queries) }
 
 // untraced returns an entry whose query reads no AUTO_INCREMENT.
 func untraced(keys, query string) string {

@@ -61,7 +61,7 @@ type postgres struct {
 	tables     map[uint32]bool   // the tables from which any query takes IDs
 }
 
-// connect accepts a standby in a check, whose alarm that only delays.
+// connect accepts a standby in a check, because replication lag only delays its alarm.
 func (p *postgres) connect(ctx context.Context) (err error) {
 	r := p.source.run
 	connect := pgclient.ConnectPrimary
