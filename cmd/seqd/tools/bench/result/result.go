@@ -144,7 +144,7 @@ type Sample struct {
 	LogSyncs   *int64 `json:"log_syncs,omitempty"`
 
 	// SessionEnds counts disconnects, including those at the end of the measurement. It ignores sessions that never
-	// received a value. Lost therefore says what a session loses, but must not be divided by Drawn.
+	// received a value. Because the last sessions are cut short, compute losses per session, not per value received.
 	SessionEnds int64 `json:"session_ends"`
 	Discards    int64 `json:"discards"` // DISCARD ALL statements in sessions that had received values
 	Lost        Lost  `json:"lost"`
