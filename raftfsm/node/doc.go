@@ -21,6 +21,23 @@
 //	backups     the backups in progress
 //	recovery    restore and recovery
 //
+// # The way to the disk
+//
+// Raft calls StoreLogs, and each of these layers passes the entries on to the next:
+//
+//	raftlog.installable  keeps the log consistent with the snapshots
+//	raftlog.receipts     records when each entry arrived, for the leader lease
+//	raftlog.boundedLog   tracks the size of the log, and caches the newest entries
+//	storage.logStore     adds checksums, waits while the disk is full, and lets a leader append in the background
+//	storage.tailedLog    creates the tail file when the cluster's format allows it
+//	tail.Log             appends to raft.tail and syncs it, which makes the entries durable
+//
+// Later, tail.Log moves the entries through two more layers to raft-boltdb, which writes and syncs raft.db. An append
+// takes that way directly if there is no tail file, or if it does not fit there.
+//
+//	storage.countedLog   counts and times the syncs
+//	storage.guardedLog   counts the transactions, and turns bolt's panics into errors
+//
 // # Goroutines
 //
 // The caller of Open sets the fields of Node, and finds the node's cluster (find_cluster.go). Requests run on the goroutines of
