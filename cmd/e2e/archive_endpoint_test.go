@@ -68,7 +68,7 @@ func TestArchiveWithoutSuperuser(t *testing.T) {
 			s.postgres("CREATE ROLE admin LOGIN CREATEDB CREATEROLE")
 
 			admin := "postgres://admin@" + pg.Addr()
-			for statement := range strings.Lines(manual.Code(t, "docs/archive.md", "Attaching")[0]) {
+			for statement := range strings.Lines(manual.Code(t, "docs/production.md", "2. Prepare the archive")[0]) {
 				sqltest.Run(t, admin+"/postgres", statement)
 			}
 

@@ -15,7 +15,7 @@ import (
 func TestArchiveAfterLossOfSite(t *testing.T) {
 	s := newArchiveSite(t, 1)
 	s.postgres("DROP SCHEMA seqd; DROP ROLE seqd; CREATE PUBLICATION everything FOR ALL TABLES")
-	for statement := range strings.Lines(manual.Code(t, "docs/archive.md", "Attaching")[0]) {
+	for statement := range strings.Lines(manual.Code(t, "docs/production.md", "2. Prepare the archive")[0]) {
 		s.postgres(strings.Replace(statement, "secret", archivePassword, 1))
 	}
 

@@ -23,7 +23,7 @@ import (
 type requestDeletion struct{ begin, check, commit string }
 
 func readRequestDeletion(tb testing.TB) requestDeletion {
-	section := manual.Section(tb, "docs/keys.md", "Deleting old request IDs")
+	section := manual.Section(tb, "docs/gapless.md", "Deleting old request IDs")
 	steps := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(section, -1)
 	if len(steps) != 3 {
 		tb.Fatalf("the procedure has %d statements, want 3", len(steps))
@@ -112,7 +112,7 @@ func TestDeleteOldRequestsWithoutMemory(t *testing.T) {
 	c := connectKeys(t, seqdserver.ForTest(t, options))
 
 	const call = "SELECT nextval('invoices', 't0/2026', 'late')"
-	const hint = "docs/keys.md#deleting-old-request-ids"
+	const hint = "docs/gapless.md#deleting-old-request-ids"
 	c.expect(call, hint)
 	c.expect("DELETE FROM sequence_requests WHERE key LIKE '%/2026'", hint)
 
@@ -183,7 +183,7 @@ func TestDeleteOldRequestsBesideAFrozenNode(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 
-	if !strings.Contains(manual.Section(t, "docs/keys.md", "Deleting old request IDs"), "`seqd health`") {
+	if !strings.Contains(manual.Section(t, "docs/gapless.md", "Deleting old request IDs"), "`seqd health`") {
 		t.Fatal("the procedure does not wait for seqd health")
 	}
 

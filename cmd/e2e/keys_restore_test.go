@@ -15,16 +15,16 @@ import (
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
-// keysStatements returns the statements in the SQL blocks of a section of docs/keys.md.
+// keysStatements returns the statements in the SQL blocks of a section of docs/gapless.md.
 func keysStatements(t *testing.T, heading string) (statements []string) {
 	for _, m := range regexp.MustCompile(`-- in .*\n([^;]*);`).
-		FindAllStringSubmatch(manual.Section(t, "docs/keys.md", heading), -1) {
+		FindAllStringSubmatch(manual.Section(t, "docs/gapless.md", heading), -1) {
 		statements = append(statements, m[1])
 	}
 	return statements
 }
 
-// rebuildGaplessNumbers runs seqd advance for the documents of docs/keys.md.
+// rebuildGaplessNumbers runs seqd advance for the documents of docs/gapless.md.
 func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 	t.Helper()
 
@@ -44,7 +44,7 @@ sequences:
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
 
-	normal := keysStatements(t, "Gapless numbers")
+	normal := keysStatements(t, "The procedure")
 	table := normal[0]
 	create := normal[1]
 	allocate := normal[2]

@@ -138,7 +138,7 @@ func TestDumpKeys(t *testing.T) {
 	}
 }
 
-// TestGaplessNumbers follows the procedure in docs/keys.md, and then moves the result to PostgreSQL with the commands
+// TestGaplessNumbers follows the procedure in docs/gapless.md, and then moves the result to PostgreSQL with the commands
 // in the extension's README.
 func TestGaplessNumbers(t *testing.T) {
 	t.Parallel()
@@ -172,7 +172,7 @@ func TestGaplessNumbers(t *testing.T) {
 
 // numberDocuments follows the page's procedure for gapless numbers. Its workers fail after each step in turn.
 func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
-	steps := keysStatements(t, "Gapless numbers")
+	steps := keysStatements(t, "The procedure")
 	table := steps[0]
 	create := steps[1]
 	allocate := steps[2]
@@ -211,7 +211,7 @@ func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
 	}
 }
 
-// TestIssuedNumbers follows the remedy for a table that is partitioned by date, under "Gapless numbers" in docs/keys.md.
+// TestIssuedNumbers follows the remedy for a table that is partitioned by date, in docs/gapless.md.
 func TestIssuedNumbers(t *testing.T) {
 	t.Parallel()
 
@@ -221,7 +221,7 @@ PARTITION BY LIST (month);
 CREATE TABLE january PARTITION OF documents FOR VALUES IN (1); CREATE TABLE later PARTITION OF documents DEFAULT;
 INSERT INTO documents VALUES ('old', 'k', 1, 1), ('a', 'k', NULL, 1), ('b', 'k', NULL, 2)`)
 
-	shop.Exec(manual.Code(t, "docs/keys.md", "The unique index")[0])
+	shop.Exec(manual.Code(t, "docs/gapless.md", "The unique index")[0])
 
 	const store = "UPDATE documents SET number = coalesce(number, %d) WHERE id = '%s'" // As in the example programs.
 	for range 2 {

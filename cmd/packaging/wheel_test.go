@@ -10,7 +10,7 @@ import (
 
 // TestManualNamesEveryWheel checks the requirements for other platforms, which pip ignores on this one.
 func TestManualNamesEveryWheel(t *testing.T) {
-	requirements := manual.Code(t, "docs/testing.md", "With pip")[0]
+	requirements := manual.Code(t, "docs/install.md", "With pip")[0]
 
 	t.Chdir("../..")
 	t.Setenv("SOURCE_DATE_EPOCH", "0")
@@ -19,7 +19,7 @@ func TestManualNamesEveryWheel(t *testing.T) {
 
 	for _, platform := range splitList(allPlatforms) {
 		if name := r.wheel(platform).FileName(); !strings.Contains(requirements, "/"+name+" ; ") {
-			t.Errorf("docs/testing.md does not name %s", name)
+			t.Errorf("docs/install.md does not name %s", name)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// This program numbers invoices without gaps, for each tenant and year. See "Gapless numbers" in docs/keys.md.
+// This program numbers invoices without gaps, for each tenant and year. See docs/gapless.md.
 //
 // Run ../sql/invoices.sql, and replace the hosts here and in pool.go. Then run, in a copy of this directory:
 //
@@ -137,7 +137,7 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 		return err
 	}
 	if !ok {
-		return fmt.Errorf("key %s has numbers that were not imported. After a restore, run seqd advance (docs/advance.md). "+
+		return fmt.Errorf("key %s has numbers that were not imported. After a restore, run seqd advance (docs/gapless.md#after-a-restore). "+
 			"Otherwise, in seqd, as the sequence's owner, run: INSERT INTO sequence_keys VALUES ('invoices', '%s', %d)", key, strings.ReplaceAll(key, "'", "''"), highest)
 	}
 

@@ -101,6 +101,10 @@ groups:
       - record: seqd:leader_commit_index:decrease_confirmed
         expr: count_over_time(seqd:leader_commit_index:decreased[2m]) > 3
 
+      # The alert needs Prometheus to have kept its data, and to have seen the leader within the last seven days. It can
+      # miss a loss if the new cluster stops again or overtakes the old index soon after its start, or overtakes it
+      # while Prometheus is down. Soon means within one minute if you scrape every 15 seconds, and within three minutes
+      # if you scrape every 60. SeqdStoredIDsAhead compares with the stored IDs instead.
       - alert: SeqdHistoryWentBack
         # The second condition keeps the alert firing for an hour, even if the new index overtakes the old one.
         expr: seqd:leader_commit_index:decreased or max_over_time(seqd:leader_commit_index:decrease_confirmed[1h])
@@ -121,6 +125,7 @@ groups:
           and ignoring (leader, version, exported_version)
           (seqd_raft_leader == 1 and seqd_raft_term == seqd_raft_term offset 2m)
 
+      # The alert needs Prometheus to scrape both leaders at least once a minute.
       - alert: SeqdTwoClusters
         # The name and the start time identify a leader. A node that is scraped twice counts once, but its clone counts
         # separately. The duration covers one scrape of a frozen leader that does not know that it has been replaced.

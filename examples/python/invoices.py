@@ -1,4 +1,4 @@
-"""Numbers invoices without gaps, for each tenant and year. See "Gapless numbers" in docs/keys.md.
+"""Numbers invoices without gaps, for each tenant and year. See docs/gapless.md.
 
 Run ../sql/invoices.sql, and replace the hosts here and in ids.py. Then run:
 
@@ -97,7 +97,7 @@ def check_imported(shop: Connection, key: str) -> None:
         (ok,) = seqd.query("""SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')""")
     if not ok:
         raise psycopg.DataError(f"key {key} has numbers that were not imported. After a restore, run seqd advance "
-                                "(docs/advance.md). Otherwise, in seqd, as the sequence's owner, "
+                                "(docs/gapless.md#after-a-restore). Otherwise, in seqd, as the sequence's owner, "
                                 f"run: INSERT INTO sequence_keys VALUES ('invoices', {quote(key)}, {highest})")
     checked_keys.add(key)
 

@@ -12,7 +12,7 @@ CREATE DATABASE ids;
 \connect ids
 CREATE EXTENSION IF NOT EXISTS seqd_keys;
 -- A gapless sequence rejects a call without a key or a request ID, and keeps request IDs forever. To free memory when
--- a year has ended, follow "Deleting old request IDs" in docs/keys.md.
+-- a year has ended, follow "Deleting old request IDs" in docs/gapless.md.
 CREATE SEQUENCE invoices WITH (keys = gapless);
 GRANT USAGE, SELECT ON SEQUENCE invoices TO app;
 

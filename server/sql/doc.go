@@ -6,9 +6,15 @@
 // # Sequences and queries
 //
 //   - A prepared statement switches to a temporary sequence that is created later with the same name.
-//   - A sequence that a transaction has altered stays locked until the transaction ends, even after ROLLBACK TO
-//     SAVEPOINT.
-//   - SELECT nextval(name) FROM generate_series(…) resolves a name of type text once for up to 512 rows.
+//   - SELECT nextval(name) FROM generate_series(…) resolves a name of type text once for up to 512 rows. A follower
+//     fetches that many values at once, also for nextval(name)::text and array_agg(nextval(name)), but fewer with
+//     CYCLE, order=node or a rate limit. With most other expressions, such as a cast to integer, and in a cursor from
+//     DECLARE, it asks the leader as often as for separate calls.
+//   - A setval that moves a sequence forward by up to 1,048,576 values after a nextval is an allocation. A crash can
+//     skip further values, and the statistics count the block as allocated.
+//   - If another transaction alters a sequence between a nextval and the first write, a higher CACHE or a RESTART
+//     further ahead causes no error. If a new sequence has taken over the name or the column, the write fails with
+//     40001 unless that sequence's START is after the transaction's values.
 //   - Two concurrent CREATE SEQUENCE IF NOT EXISTS both succeed.
 //   - REVOKE on a sequence takes effect at the next call, even in an open transaction.
 //   - Rows that are equal under ORDER BY can come in another order.

@@ -55,8 +55,7 @@ func (c *company) localize(text string) string {
 	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.DSN(),
 		"host=pg1 dbname=shop user=watcher", c.eu.DSN()+reader, "host=pg2 dbname=shop user=watcher", c.us.DSN()+reader,
 		"sudo ", "", "seqd health", "seqd health --node "+c.node, "/var/lib/seqd", "data --skip 1",
-		"/var/backups/seqd", "backup --data-dir data --skip 1",
-		"/var/lib/prometheus/node-exporter/", "").Replace(text)
+		"/var/backups/seqd", "backup --data-dir data --skip 1").Replace(text)
 }
 
 var (
@@ -92,7 +91,7 @@ func TestAdvancePage(t *testing.T) {
 
 	c.followTranscript(advancePage, "Advancing")
 	c.followTranscript(advancePage, "Checking")
-	metrics := c.run(c.localize(commandsOf(t, advancePage, "Checking")[0]), "cat seqd-advance.prom")
+	metrics := c.run("seqd advance ids.yaml --check --prometheus-file seqd-advance.prom", "cat seqd-advance.prom")
 	tooltest.WantLine(t, metrics, "seqd_advance_up 1")
 	tooltest.WantLine(t, metrics, `seqd_advance_ahead{database="postgres",kind="plain",name="public.orders"} 0`)
 

@@ -17,8 +17,6 @@ import (
 	"seqd/cmd/e2e/harness/sqltest"
 )
 
-const archivePage = "docs/archive.md"
-
 var restoreHint = regexp.MustCompile(`--from-archive (\w{26})`)
 
 // serveArchive starts a PostgreSQL behind a listener, and prepares it as the manual says. Like a managed service, it
@@ -42,7 +40,7 @@ func serveArchive(t *testing.T, l net.Listener) (ca, dsn string) {
 		Settings: map[string]string{"ssl": "on", "ssl_cert_file": "../server.pem", "ssl_key_file": "../server.key"},
 	})
 	admin := sqltest.Connect(t, pg.DSN("postgres"))
-	for statement := range strings.Lines(manual.Code(t, archivePage, "Attaching")[0]) {
+	for statement := range strings.Lines(manual.Code(t, productionPage, prepareArchive)[0]) {
 		admin.Exec(statement)
 	}
 
@@ -60,15 +58,14 @@ func archiveLifecycle(s *site) {
 	s.provide(1)
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
-	s.follow(archivePage, "Attaching")
-	s.follow(archivePage, "Attaching") // The commands are safe to repeat.
+	s.attach()
 
 	for restores := 1; restores <= 2; restores++ {
 		if db1.init != 0 {
 			s.output(db1, "sudo systemctl reset-failed seqd") // systemd permits only five starts in ten seconds.
 		}
 
-		s.follow(recoveryPage, "Emptying the nodes")
+		s.follow(recoveryPage, stepOne)
 		s.restoreArchive()
 
 		query := fmt.Sprintf(
@@ -78,8 +75,8 @@ func archiveLifecycle(s *site) {
 		}
 	}
 
-	s.follow(archivePage, "Rehearsing")
-	s.follow(archivePage, "Detaching and moving")
+	s.follow("docs/backup.md", "Checking the archive")
+	s.follow("docs/archive.md", "Detaching and moving")
 	s.serviceOwnsItsFiles()
 }
 

@@ -98,8 +98,8 @@ func (p *project) hasLicenses(dir string) {
 
 // shownSteps returns the file and the commands of the manual's nth procedure, with nextvalCommand as the tests.
 func shownSteps(t *testing.T, n int) (file, commands string) {
-	file = manual.Code(t, "docs/testing.md", "Adding seqd to a project")[n]
-	block := section(t, "docs/testing.md", "Adding seqd to a project")[n]
+	file = manual.Code(t, "docs/install.md", "Adding seqd to a project")[n]
+	block := section(t, "docs/install.md", "Adding seqd to a project")[n]
 
 	tests := strings.NewReplacer("pytest", nextvalCommand, "node --test", nextvalCommand)
 	return tests.Replace(file), tests.Replace(strings.Join(block.Commands, "\n"))

@@ -36,7 +36,7 @@ func logins(s *site) {
 	s.output(db1, setPassword)
 	s.expectLogins("secret", withoutAddress)
 
-	s.play(steps[1:])
+	s.acceptRemoteClients()
 	s.expectLogins("secret", onSocket)
 	s.expectRemoteLogins()
 	s.needsSudo("seqd health", "seqd cert --install "+bundleFile)

@@ -20,19 +20,15 @@ const (
 // lossOfAllDisks restores three services from a file, from the archive, and from a file that replaces the archive.
 func lossOfAllDisks(s *site) {
 	t := s.t
-	for n := 1; n <= 3; n++ {
-		s.provide(n)
-	}
-
+	s.formCluster()
 	db1 := s.nodes[0]
-	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
-	const psql = "sudo psql -h /run/seqd -p 5433 -U postgres -v ON_ERROR_STOP=1 -Atq"
+	psql := s.psql() + " -v ON_ERROR_STOP=1 -Atq"
 
 	l, err := netlab.ListenBeside(s.client.holder.Process.Pid, "192.0.2.254:5432")
 	must.OK(t, err)
 	app := newShop(t, l, func(sql string) string { return s.output(s.nodes[1], psql+` -c "`+sql+`"`) })
 	file := app.file(manual.Section(t, "docs/advance.md", "The file"), "5433")
-	s.put(db1, "ids.yaml", []byte(strings.Replace(file, "dbname=ids", "dbname=postgres", 1)))
+	s.put(db1, "ids.yaml", []byte(file))
 	s.follow("docs/backup.md", "Taking a backup")
 	app.use()
 
@@ -48,7 +44,7 @@ func lossOfAllDisks(s *site) {
 	app.use()
 
 	t.Log("The archive")
-	s.follow(archivePage, "Attaching")
+	s.attach()
 	app.use()
 	s.afterLoss(s.restoreArchive)
 	s.output(db1, "sudo rm /var/backups/seqd") // Otherwise the next command warns of another cluster's backup.
@@ -83,7 +79,7 @@ func (s *site) afterLoss(restore func()) {
 	}
 
 	before := s.processes()
-	s.follow(recoveryPage, stepOne)
+	s.play(section(s.t, recoveryPage, stepOne)[2:]) // The first two blocks empty the nodes.
 	restore()
 	s.expect(s.nodes[0], "sudo seqd health", "healthy: all 3 nodes are up…\n")
 

@@ -43,6 +43,7 @@ func TestDebianPackage(t *testing.T) {
 		"logins":  logins,
 		"upgrade": func(s *site) { upgradeService(s, "0.8.0") },
 
+		"production recipe":          production,
 		"upgrade from 1.1.0":         func(s *site) { upgradeService(s, "1.1.0") },
 		"logins after an upgrade":    loginsAfterUpgrade,
 		"upgrade of a blank cluster": upgradeBlank,
@@ -60,17 +61,17 @@ func growth(s *site) {
 	s.provide(1)
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
-	s.hasSettingsOf("docs/install.md", "Running as a service")
+	s.acceptRemoteClients()
 
 	if db1.init != 0 {
 		s.output(db1, "sudo systemctl reload seqd")
 	}
 
-	s.output(db1, `sudo psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
+	s.output(db1, `sudo psql -h /run/seqd -p 5433 -U postgres -c "create role app login password 'a long one'" -c "grant usage on sequence orders to app"`)
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
 	s.follow("docs/backup.md", "Taking a backup")
-	s.play(section(t, recoveryPage, "Emptying the nodes")[:1]) // A restore also works before the service starts.
+	s.play(section(t, recoveryPage, stepOne)[:1]) // A restore also works before the service starts.
 	s.output(db1, section(t, recoveryPage, "Restoring a backup")[0].Commands[0])
 	s.enter(db1, "sudo systemctl start seqd")
 	s.endHold()
@@ -82,7 +83,11 @@ func growth(s *site) {
 
 	s.provide(2)
 	s.provide(3)
-	s.follow("docs/clusters.md", "Growing from one node to three")
+	s.equip(newMachines) // The manual's order is the new machines first, and then the old one.
+	s.restart(newMachines)
+	s.playOn("db1", section(t, productionPage, installBundles)[2:])
+	s.restart("db1")
+	s.awaitCluster(db1)
 	c.nextvalAt(1, 2, 3)
 
 	if c.last != 524292 {
@@ -113,14 +118,9 @@ func growth(s *site) {
 // keeps its first ca.pem throughout, and must never receive a duplicate.
 func clusterLifecycle(s *site) {
 	t := s.t
-	for n := 1; n <= 3; n++ {
-		s.provide(n)
-	}
-
+	s.formCluster()
 	db1 := s.nodes[0]
 	c := &client{site: s}
-	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
-	s.hasSettingsOf("docs/clusters.md", "Setting up three nodes with TLS")
 	c.nextvalAt(1, 2, 3)
 
 	t.Log("Failover") // db1 is the client's first choice, so make it the leader before it fails.
@@ -131,7 +131,7 @@ func clusterLifecycle(s *site) {
 	}
 
 	s.unplug(db1, true)
-	blocks := section(t, "docs/clusters.md", "Setting up three nodes with TLS")
+	blocks := section(t, productionPage, createSequence)
 	commands := blocks[slices.IndexFunc(blocks, func(b manual.Block) bool { return b.Where == "a client" })].Commands
 	c.nextval(commands[len(commands)-1])
 	s.unplug(db1, false)
@@ -139,7 +139,10 @@ func clusterLifecycle(s *site) {
 
 	const certificates = "sudo sh -c 'sha256sum /etc/seqd/tls/server.pem /etc/seqd/tls/cluster/192*.pem'"
 	before := s.output(db1, certificates)
-	s.follow("docs/security.md", "Renewing certificates")
+	s.play(section(t, productionPage, installBundles)[1:])
+	for _, h := range s.nodes {
+		s.enter(h, "sudo systemctl reload seqd")
+	}
 
 	for line := range strings.Lines(s.output(db1, certificates)) {
 		if strings.Contains(before, line) {
@@ -155,7 +158,6 @@ func clusterLifecycle(s *site) {
 
 	s.follow("docs/backup.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
-	s.follow(recoveryPage, "Emptying the nodes")
 	s.follow(recoveryPage, stepOne)
 	s.follow(recoveryPage, "Restoring a backup")
 	s.awaitCluster(db1)
@@ -163,13 +165,11 @@ func clusterLifecycle(s *site) {
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()
 
-	for n := 2; n <= 3; n++ {
-		s.unplug(s.nodes[n-1], true)
-		s.enter(s.nodes[n-1], "sudo systemctl stop seqd")
-		s.provide(n)
-	}
-
+	s.loseMachines()
+	s.enter(db1, "sudo systemctl stop seqd")
 	s.follow(recoveryPage, "Recovering from loss of quorum")
+	s.equip(newMachines)
+	s.restart(newMachines)
 	s.awaitCluster(db1)
 	s.endHold()
 	c.nextvalAt(1, 2, 3)
@@ -186,7 +186,6 @@ func startAfresh(s *site) {
 	s.follow("docs/install.md", "Running as a service")
 	s.follow("docs/backup.md", "Taking a backup")
 
-	s.follow(recoveryPage, "Emptying the nodes")
 	s.follow(recoveryPage, stepOne)
 	s.follow(recoveryPage, "Restoring a backup")
 	s.endHold()
@@ -203,20 +202,14 @@ func startAfresh(s *site) {
 
 // endHold takes the last step of the restore procedure by hand.
 func (s *site) endHold() {
-	const command = `sudo psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.advance('orders', 10) > 10, seqd.resume('orders'), seqd.end_hold()"`
+	command := s.psql() + ` -Atc "select seqd.advance('orders', 10) > 10, seqd.resume('orders'), seqd.end_hold()"`
 	if out := s.output(s.nodes[0], command); strings.TrimSpace(out) != "t|t|t" {
 		s.t.Errorf("the cluster was not on hold: %s", out)
 	}
 }
 
-// hasSettingsOf checks that db1's configuration contains the settings that a section shows.
-func (s *site) hasSettingsOf(page, heading string) {
-	_, shown, _ := strings.Cut(addresses.Replace(manual.Section(s.t, page, heading)), "```yaml\n")
-	shown, _, _ = strings.Cut(shown, "```")
-	if shown == "" || !strings.Contains(s.output(s.nodes[0], "sudo cat "+settings), "\n"+shown) {
-		s.t.Errorf("%s lacks these settings:\n%s", settings, shown)
-	}
-}
+// psql returns the command that connects to the sequence's database as the superuser.
+func (s *site) psql() string { return "sudo psql -h /run/seqd -p 5433 -U postgres -d " + s.database }
 
 // serviceOwnsItsFiles checks that no node has a file of another user, or the key of a CA.
 func (s *site) serviceOwnsItsFiles() {
@@ -239,7 +232,8 @@ type client struct {
 func (c *client) nextvalAt(nodes ...int) {
 	c.t.Helper()
 	for _, n := range nodes {
-		c.nextval(fmt.Sprintf(`psql "host=192.0.2.%d port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=ca.pem" -c "select nextval('orders')"`, n))
+		c.nextval(fmt.Sprintf(`psql "host=192.0.2.%d port=5433 user=app dbname=%s sslmode=verify-full sslrootcert=ca.pem" -c "select nextval('orders')"`,
+			n, c.database))
 	}
 }
 

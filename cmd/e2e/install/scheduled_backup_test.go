@@ -21,7 +21,7 @@ import (
 // TestScheduledBackups runs the script of the manual and that of the CronJob. Neither may lose the last good backup of
 // a cluster, whether the server is down, the check fails, or the cluster has come back empty.
 func TestScheduledBackups(t *testing.T) {
-	script := manual.Code(t, "docs/backup.md", "Scheduling backups")[0]
+	script := manual.Code(t, productionPage, scheduleBackups)[0]
 	runManual := func(prelude, dir, node string) (string, bool) {
 		local := strings.NewReplacer("/var/backups", dir, "seqd backup", "seqd backup --node "+node).Replace(script)
 		out, err := exec.Command("sh", "-c", prelude+local).CombinedOutput()

@@ -317,7 +317,7 @@ func upgradeService(s *site, release string) {
 		"seqd cert --bundle 192.0.2.1",
 		"sudo seqd cert --install seqd-tls/192.0.2.1.tar",
 		"sudo systemctl restart seqd",
-		`sudo psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders" -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`,
+		`sudo psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders" -c "create role app login password 'a long one'" -c "grant usage on sequence orders to app"`,
 	} {
 		s.enter(db1, line)
 	}

@@ -2,6 +2,7 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -43,6 +44,8 @@ type site struct {
 	client *host   // The client's network namespace also holds the bridge.
 	nodes  []*host // db1, db2 and db3.
 	made   int     // Number of machines so far, which makes the names of network links unique.
+
+	database string // The database that has the sequence orders.
 }
 
 // host is a machine of a site.
@@ -54,7 +57,7 @@ type host struct {
 }
 
 func newSite(t *testing.T, deb string) *site {
-	s := &site{t: t, deb: deb}
+	s := &site{t: t, deb: deb, database: "postgres"}
 	s.client = s.newHost("a client", false)
 	s.ip(s.client, "link add bridge0 type bridge", "address add 192.0.2.254/24 dev bridge0", "link set bridge0 up")
 	return s
@@ -141,7 +144,7 @@ func (h *host) shell(user int, line string) *exec.Cmd {
 func (h *host) typed(prefix, line string) *exec.Cmd {
 	if rest, sudo := strings.CutPrefix(line, "sudo "); sudo && h.init == 0 {
 		cmd := h.shell(0, prefix+rest)
-		cmd.Env = append(cmd.Env, "SUDO_COMMAND="+rest)
+		cmd.Env = append(cmd.Env, "HOME=/root", "SUDO_COMMAND="+rest)
 		return cmd
 	}
 	if strings.Contains(line, "| sudo ") && h.init == 0 {
@@ -163,19 +166,7 @@ func section(t *testing.T, page, heading string) []manual.Block {
 
 func (s *site) play(blocks []manual.Block) {
 	for _, block := range blocks {
-		var hosts []*host
-		for _, h := range append([]*host{s.client}, s.nodes...) {
-			everyNode := strings.HasPrefix(block.Where, "every machine") && h != s.client
-			if everyNode || strings.Contains(block.Where, h.name) || (block.Where == "" && h.name == "db1") {
-				hosts = append(hosts, h)
-			}
-		}
-
-		if len(hosts) == 0 {
-			s.t.Fatalf("no machine matches %q", block.Where)
-		}
-
-		for _, h := range hosts {
+		for _, h := range s.hosts(cmp.Or(block.Where, "db1")) {
 			for i, line := range block.Commands {
 				if block.Shown[i] == "" {
 					s.enter(h, line)
@@ -185,6 +176,21 @@ func (s *site) play(blocks []manual.Block) {
 			}
 		}
 	}
+}
+
+// hosts returns the machines that the comment before a block of commands names.
+func (s *site) hosts(where string) (hosts []*host) {
+	for _, h := range append([]*host{s.client}, s.nodes...) {
+		if (where == everyMachine && h != s.client) || strings.Contains(where, h.name) {
+			hosts = append(hosts, h)
+		}
+	}
+
+	if len(hosts) == 0 {
+		s.t.Fatalf("no machine matches %q", where)
+	}
+
+	return hosts
 }
 
 // settingsNotice matches the lines in which a command reports which settings and user it has chosen. The

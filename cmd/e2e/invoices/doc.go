@@ -2,7 +2,7 @@
 // `make invoices` runs it with 10,000 invoices.
 //
 // The programs store invoices in a real PostgreSQL and get their numbers from a three-node seqd cluster. The test
-// changes only their time limit and their addresses, which lead to proxies. The proxies see which step of docs/keys.md
+// changes only their time limit and their addresses, which lead to proxies. The proxies see which step of docs/gapless.md
 // a worker has reached, kill the worker or the leader there, and drop responses. At the end, the invoices of each key
 // must be numbered exactly 1 to n.
 //

@@ -59,7 +59,7 @@ func TestRunbookListsEveryGap(t *testing.T) {
 	shop := tooltest.InPostgres(t, `CREATE TABLE documents (number_key text, number bigint);
 INSERT INTO documents VALUES ('a', 1), ('a', 2), ('a', NULL), ('b', 2), ('b', 3), ('b', 6)`)
 
-	listGaps := manual.Code(t, "docs/runbook.md", "A late writer")[4]
+	listGaps := manual.Code(t, "docs/gapless.md", "A late writer")[4]
 	if gaps := fmt.Sprint(shop.Rows(listGaps)); gaps != "[[b 1 1] [b 4 5]]" {
 		t.Errorf("the query lists %s", gaps)
 	}
@@ -73,7 +73,7 @@ func TestLateWriterAfterTheShortRemedy(t *testing.T) {
 	o.restoreDuring([]string{"z-late", "a-lost", "stored"})
 
 	out := o.run("seqd advance ids.yaml || true")
-	tooltest.WantLine(t, out, "error: invoices: ", `"A late writer" in docs/runbook.md`)
+	tooltest.WantLine(t, out, "error: invoices: ", `"A late writer" in docs/gapless.md`)
 	o.ids.Exec(suggestedDelete.FindString(out))
 	o.expect("retry", 0, "a-lost INV-2026-000005")
 
@@ -204,7 +204,7 @@ func (o *office) restoreDuring(documents []string) {
 
 // followRunbook takes steps 2 to 5, and returns the gaps that the last one lists.
 func (o *office) followRunbook() sqltest.Rows {
-	code := manual.Code(o.t, "docs/runbook.md", "A late writer")
+	code := manual.Code(o.t, "docs/gapless.md", "A late writer")
 	list := strings.TrimPrefix(strings.TrimSpace(code[0]), "sudo ")
 	assign := strings.TrimPrefix(strings.TrimSpace(code[3]), "sudo ")
 	listGaps := code[4]

@@ -15,7 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 )
 
-// steps has the beginnings of the statements that change something, by their step in docs/keys.md.
+// steps has the beginnings of the statements that change something, by their step in docs/gapless.md.
 var steps = map[int]string{1: "INSERT INTO documents", 2: "SELECT nextval(", 3: "UPDATE documents"}
 
 // point is a moment in the procedure. Before a step, the server has not received the statement. During a step, it has

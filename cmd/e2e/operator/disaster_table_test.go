@@ -15,6 +15,7 @@ type situation struct {
 	rescued  bool // The backup has saved data at risk.
 	survivor bool // A node has a data directory.
 	mistaken bool // The cluster comes from an outdated archive, and has no hold.
+	split    bool // Two clusters have served.
 }
 
 // conditions maps the phrases of the table's first column to whether they are true.
@@ -22,7 +23,8 @@ func (s situation) conditions() map[string]bool {
 	says := func(text string) bool { return strings.Contains(s.messages, text) }
 
 	return map[string]bool{
-		"[replicas differ]":                           says("replicas differ"),
+		"[replicas differ]": says("replicas differ"),
+		"[Two clusters]":    s.split,
 		"`has data that this detached cluster lacks`": says("has data that this detached cluster lacks"),
 		"restored an archive without a hold, but":     s.mistaken,
 		"has a usable archive, and is not detached":   s.attached && !says("unusable"),
@@ -36,18 +38,14 @@ func (s situation) conditions() map[string]bool {
 // fromArchive is the command that the table gives for an archive.
 const fromArchive = "seqd restore --from-archive ID"
 
-var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| \[` + "`(.*?)`")
+// tableRow matches the rows that create a new cluster from existing data.
+var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| Steps 1 to 3, with \[` + "`(.*?)`")
 
 // command returns the command in the first row of the manual's table that applies.
 func (s situation) command(t *testing.T) string {
 	t.Helper()
 
-	heading := "Restore procedure" // It begins with the table for the loss of all disks.
-	if s.survivor {
-		heading = "Choosing the source"
-	}
-
-	section := manual.Section(t, "docs/backup-and-recovery.md", heading)
+	section := manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure")
 	for _, row := range tableRow.FindAllStringSubmatch(section, -1) {
 		var understood bool
 		for phrase, applies := range s.conditions() {
@@ -109,6 +107,7 @@ func TestTableOfSources(t *testing.T) {
 			{survivor: true},
 			{attached: true, survivor: true, messages: "unusable"},
 			{attached: true, survivor: true, mistaken: true},
+			{attached: true, survivor: true, split: true},
 		},
 		"seqd restore FILE": {
 			{},

@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"seqd/cmd/seqd/config"
@@ -14,11 +13,15 @@ const referenceHead = `# Reference
 
 <!-- Generated from the code and cmd/packaging/texts/*.txt. To update this page, run: go test ./cmd/packaging/texts -rewrite -->
 
-This page lists the [commands and flags](#commands), [metrics](#metrics) and [limits](#limits).
+This page lists the [commands](#commands), the [server's settings](#server-settings), the [metrics](#metrics) and the
+[limits](#limits).
 
 ## Commands
 
 `
+
+const commandsHead = "To see a command's flags, run `seqd help COMMAND`, or read its man page.\n\n" +
+	"| Command | Purpose |\n|---|---|\n"
 
 const metricsHead = `
 ## Metrics
@@ -35,16 +38,13 @@ seqd_doctor come from the option --prometheus-file of these commands.
 //go:embed limits.txt
 var limits string
 
-// The following texts are written by hand too.
+// The rules of seqd run and seqd bench are written by hand too. They are too long for the commands' help.
 var (
 	//go:embed run.txt
 	runRules string
 	//go:embed bench.txt
 	benchRules string
 )
-
-// rules maps a command's name to the rules that follow its flags. They are too long for its help.
-var rules = map[string]string{"run": runRules, "bench": benchRules}
 
 // encodings describes how all commands read text files.
 const encodings = "\nText files must be UTF-8, or UTF-16 with a byte order mark. An SQL script can also declare another\n" +
@@ -56,22 +56,17 @@ type Metric struct{ Name, Labels, Help string }
 // Reference returns the content of docs/reference.md.
 func Reference(root config.Command, metrics []Metric) string {
 	var b strings.Builder
-	b.WriteString(referenceHead + wrap(markdown(precedence), "") + encodings)
-
-	serve := root.Commands[0]
-	referenceSection(&b, serve, config.Command{})
-
-	for _, c := range root.Commands[1:] {
-		referenceSection(&b, c, serve)
-		for _, x := range c.Commands {
-			referenceSection(&b, x, serve)
-		}
-	}
+	b.WriteString(referenceHead + commandsHead)
+	listCommands(&b, root.Commands)
+	b.WriteString("\n" + wrap(markdown(precedence), "") + encodings)
 
 	b.WriteString("\n### Exit status\n\n")
 	for status, meaning := range exitStatuses {
 		fmt.Fprintf(&b, "- %d: %s\n", status, markdown(meaning))
 	}
+
+	b.WriteString("\n" + runRules + "\n" + benchRules)
+	listSettings(&b, root.Commands[0])
 
 	b.WriteString(markdown(metricsHead))
 	for _, m := range metrics {
@@ -84,51 +79,30 @@ func Reference(root config.Command, metrics []Metric) string {
 	return b.String() + "\n" + limits
 }
 
-// referenceSection writes the section of one command. It only names the flags that it shares with the command base.
-func referenceSection(b *strings.Builder, c, base config.Command) {
-	fmt.Fprintf(b, "\n### seqd %s\n", c.Name)
-	for paragraph := range strings.SplitSeq(c.Help+" "+c.Details, "\n\n") {
+// listCommands writes a table row for each command that has no subcommands.
+func listCommands(b *strings.Builder, commands []config.Command) {
+	for _, c := range commands {
+		if len(c.Commands) == 0 {
+			fmt.Fprintf(b, "| `seqd %s` | %s |\n", c.Name, markdown(c.Help))
+		}
+		listCommands(b, c.Commands)
+	}
+}
+
+// listSettings writes the section with the flags of seqd serve.
+func listSettings(b *strings.Builder, serve config.Command) {
+	b.WriteString("\n## Server settings\n")
+	for paragraph := range strings.SplitSeq(serve.Details, "\n\n") {
 		b.WriteString("\n" + wrap(markdown(paragraph), ""))
 	}
 
-	if len(c.Positional) > 0 || (len(c.Flags) > 0 && c.Flags[0].Group == "") {
-		b.WriteString("\n")
-	}
-
-	for _, a := range c.Positional {
-		fmt.Fprintf(b, "- `<%s>`: %s\n", a.Name, markdown(a.Help))
-	}
-
-	var shared []string
 	group := ""
-	for _, f := range c.Flags {
-		name := "`" + f.Usage() + "`"
-		if f.HasOwnVariable() {
-			name += " (`" + f.Variable + "`)"
-		}
-
-		isSame := func(other config.Flag) bool { return other.Name == f.Name && other.Help == f.Help }
-		if slices.ContainsFunc(base.Flags, isSame) {
-			shared = append(shared, name)
-			continue
-		}
-
+	for _, f := range serve.Flags {
 		if f.Group != group {
 			group = f.Group
 			fmt.Fprintf(b, "\n**%s**\n\n", strings.TrimSuffix(group, ":"))
 		}
-		fmt.Fprintf(b, "- %s: %s\n", name, markdown(f.Help))
-	}
-
-	if shared != nil {
-		if group == "" && c.Flags[0].Group != "" { // No heading has begun the list.
-			b.WriteString("\n")
-		}
-		fmt.Fprintf(b, "- %s: As for [seqd %s](#seqd-%[2]s).\n", strings.Join(shared, ", "), base.Name)
-	}
-
-	if text := rules[c.Name]; text != "" {
-		b.WriteString("\n" + text)
+		fmt.Fprintf(b, "- `%s`: %s\n", f.Usage(), markdown(f.Help))
 	}
 }
 

@@ -55,14 +55,14 @@ func (r *Report) warnAboutAssignments() {
 	first := len(r.Warnings)
 	if assigning != nil && !r.DryRun && !r.Complete() {
 		r.warnAbout(phrase.List(assigning, ", "), "numbers may have been assigned before the failure, and no later run takes them back. "+
-			`If one of them may belong to another document, even a deleted one, see "Wrong assignments" in docs/advance.md before the applications start`)
+			`If one of them may belong to another document, even a deleted one, see "Wrong assignments" in docs/gapless.md before the applications start`)
 	}
 
 	for _, result := range r.Results {
 		if result.passedGaps.count > 0 {
 			r.warnAbout(result.label, "%s. The file may omit a table or a database, whose later numbers seqd can return again. "+
 				"%s search your other tables for the numbers without a document. If a table has one, add that table to the file, and run the command again. "+
-				`Otherwise see "Accounting for a number" in docs/keys.md`, &result.passedGaps, r.whenToSearch(assigning != nil))
+				`Otherwise see "Accounting for a number" in docs/gapless.md`, &result.passedGaps, r.whenToSearch(assigning != nil))
 		}
 	}
 

@@ -33,7 +33,7 @@ func (j *keysJob) checkFilled(ctx context.Context, writer *openWriter) (err erro
 	mayFollowARun := j.sequence.suspension.isFromRestore() && !j.onlyRestored
 	if j.run.Gaps == KeepGaps && mayFollowARun {
 		j.evidence.doubt("seqd holds the numbers of some gaps for waiting documents, and --gaps keep does not take them back. " +
-			`If an earlier run has assigned them, see "Wrong assignments" in docs/advance.md before the applications start`)
+			`If an earlier run has assigned them, see "Wrong assignments" in docs/gapless.md before the applications start`)
 	}
 
 	if !j.onlyRestored {

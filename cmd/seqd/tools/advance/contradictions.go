@@ -62,7 +62,7 @@ func (x *contradictions) err(table, sequence pgsql.Text) error {
 
 	var gaps string
 	if x.freed != nil {
-		gaps = fmt.Sprintf(`The deletion frees %s, and can leave gaps. To fill them, follow "A late writer" in docs/runbook.md. `,
+		gaps = fmt.Sprintf(`The deletion frees %s, and can leave gaps. To fill them, follow "A late writer" in docs/gapless.md. `,
 			strings.Join(x.freed, ", "))
 	}
 
@@ -84,7 +84,7 @@ func (c *comparison) checkPlaceholders() error {
 		quoteKey(example.Request), describeNumber(example))
 
 	const otherwise = "If they already do, a retry of those requests would receive a duplicate. " +
-		`See "Other request IDs" in docs/advance.md`
+		`See "Other request IDs" in docs/gapless.md`
 	if c.gaps != KeepGaps {
 		return refuse("%s, or pass --gaps keep, which loads no request IDs and fills no gaps. %s", problem, otherwise)
 	}

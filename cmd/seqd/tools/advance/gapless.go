@@ -285,7 +285,7 @@ func (c *comparison) checkFillable(gaps uint64, stored int64) error {
 
 	case tooFewWaiting:
 		return c.errorf(`documents are missing: %s, and too few are waiting for one. Look for another table or database. `+
-			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all remaining gaps`,
+			`If the documents were deleted, see "Missing documents" in docs/gapless.md, or pass --gaps keep to leave all remaining gaps`,
 			absent)
 	}
 

@@ -254,7 +254,7 @@ func (r *Report) notes() (lines []string) {
 func (r *Report) conclusion() string {
 	switch {
 	case r.check && r.Found():
-		return `seqd is behind the stored IDs, and can return duplicates. Stop its clients, and see "Stored IDs are ahead" in docs/advance.md.`
+		return `seqd is behind the stored IDs, and can return duplicates. Stop its clients, and see "Stored IDs are ahead" in docs/runbook.md.`
 	case r.check && !r.Complete():
 		return "The check is incomplete."
 	case r.check && slices.ContainsFunc(r.Results, func(result *Result) bool { return result.hasNote(begun) }):
