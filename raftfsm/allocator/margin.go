@@ -42,12 +42,9 @@ type margin struct {
 // hasUncovered reports whether any reserved values are waiting for the archive. s.mu must be held.
 func (s *Sequence) hasUncovered() bool { return s.margin != nil && len(s.margin.blocks) > 0 }
 
-// accept adds a newly reserved block to the usable or to the uncovered values. If no other values are reserved, it
-// first moves the exact position to the start of the block (see alignTo). s.mu must be held.
+// accept adds a newly reserved block to the usable or to the uncovered values. s.mu must be held.
 func (s *Sequence) accept(b sequence.Block) {
-	if len(s.ranges) == 0 && !s.hasUncovered() {
-		s.alignTo(b)
-	}
+	s.alignTo(b)
 
 	if s.margin == nil {
 		if _, attached := s.a.archive.Cover(s.id); !attached {

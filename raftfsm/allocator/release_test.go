@@ -146,3 +146,44 @@ func TestReleaseWithUnknownOutcome(t *testing.T) {
 		})
 	}
 }
+
+// A release keeps a few values. If its entry is lost, the next reservation does not continue them.
+func TestValuesKeptByALostRelease(t *testing.T) {
+	for name, c := range map[string]struct {
+		early bool
+		size  uint64
+	}{
+		"an early refill":                 {early: true, size: 1},
+		"a fetch that exceeds the values": {size: 100},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+				l.a.light.allEarly.Store(c.early)
+				l.a.propose = func(ctx context.Context, c engine.Command) (engine.Result, error) {
+					if _, release := c.(*engine.Release); release {
+						return engine.Result{}, sqlstate.UnknownOutcome(nil)
+					}
+					return l.propose(ctx, c)
+				}
+
+				s := l.create("s", nil)
+				last := burst(t, s, 10_000)
+				time.Sleep(3 * idleAfter)
+
+				for range 100 {
+					b, _, err := s.NextRange(bounded(t), 1, c.size, false)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if stored := l.position(s.id).State.LastValue; b.First <= last || b.Last > stored {
+						t.Fatalf("got %v after %d, with values reserved up to %d", b, last, stored)
+					}
+
+					last = b.Last
+					time.Sleep(10 * time.Millisecond) // An early refill arrives before the values run out.
+				}
+			})
+		})
+	}
+}
