@@ -291,7 +291,7 @@ func TestDeleteOldRequestsThenAdvance(t *testing.T) {
 	t.Parallel()
 
 	steps := readRequestDeletion(t)
-	shop := tooltest.InPostgres(t, keysStatements(t, "Gapless numbers")[0])
+	shop := tooltest.InPostgres(t, keysStatements(t, "The procedure")[0])
 	shop.Exec("INSERT INTO documents VALUES ('a', 't0/2026', 1), ('b', 't0/2026', NULL), ('new', 't0/2027', NULL)")
 	ids := tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{}), "postgres")
 	ids.Exec(invoicesSchema)

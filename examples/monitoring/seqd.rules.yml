@@ -104,7 +104,8 @@ groups:
       # The alert needs Prometheus to have kept its data, and to have seen the leader within the last seven days. It can
       # miss a loss if the new cluster stops again or overtakes the old index soon after its start, or overtakes it
       # while Prometheus is down. Soon means within one minute if you scrape every 15 seconds, and within three minutes
-      # if you scrape every 60. SeqdStoredIDsAhead compares with the stored IDs instead.
+      # if you scrape every 60. SeqdStoredIDsAhead compares with the stored IDs instead. A restore or a recovery
+      # continues at the index of its backup, archive or node, so the alert fires if that copy was behind.
       - alert: SeqdHistoryWentBack
         # The second condition keeps the alert firing for an hour, even if the new index overtakes the old one.
         expr: seqd:leader_commit_index:decreased or max_over_time(seqd:leader_commit_index:decrease_confirmed[1h])

@@ -21,7 +21,7 @@
 //	backups     the backups in progress
 //	recovery    restore and recovery
 //
-// # The way to the disk
+// # The write path
 //
 // Raft calls StoreLogs, and each of these layers passes the entries on to the next:
 //
@@ -33,7 +33,7 @@
 //	tail.Log             appends to raft.tail and syncs it, which makes the entries durable
 //
 // Later, tail.Log moves the entries through two more layers to raft-boltdb, which writes and syncs raft.db. An append
-// takes that way directly if there is no tail file, or if it does not fit there.
+// takes that path directly if there is no tail file, or if it does not fit there.
 //
 //	storage.countedLog   counts and times the syncs
 //	storage.guardedLog   counts the transactions, and turns bolt's panics into errors

@@ -140,8 +140,10 @@ func clusterLifecycle(s *site) {
 	const certificates = "sudo sh -c 'sha256sum /etc/seqd/tls/server.pem /etc/seqd/tls/cluster/192*.pem'"
 	before := s.output(db1, certificates)
 	s.play(section(t, productionPage, installBundles)[1:])
+	reload := regexp.MustCompile("`(sudo .*?)`").FindStringSubmatch(
+		strings.Join(strings.Fields(manual.Section(t, "docs/security.md", "Renewing certificates")), " "))
 	for _, h := range s.nodes {
-		s.enter(h, "sudo systemctl reload seqd")
+		s.enter(h, reload[1])
 	}
 
 	for line := range strings.Lines(s.output(db1, certificates)) {

@@ -18,7 +18,7 @@ import (
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
-// TestLateWriter keeps processes between steps 2 and 3 while seqd is restored, and then follows the runbook.
+// TestLateWriter keeps processes between steps 2 and 3 while seqd is restored, and then follows the manual.
 //
 // The backup has the number 1. The old cluster then numbers the documents of each case in order. A name says what
 // becomes of the number: it is stored, lost with its process, or stored late. The restore gives its gaps to the waiting
@@ -45,7 +45,7 @@ func TestLateWriter(t *testing.T) {
 					o.expect("retry", 1, "documents without a number: 1")
 				}
 
-				if gaps := o.followRunbook(); len(gaps) > 0 {
+				if gaps := o.followManual(); len(gaps) > 0 {
 					t.Errorf("these gaps remain: %v", gaps)
 				}
 				o.wantGapless()
@@ -54,8 +54,8 @@ func TestLateWriter(t *testing.T) {
 	}
 }
 
-// The runbook's last step must also show a gap before a key's first document.
-func TestRunbookListsEveryGap(t *testing.T) {
+// The manual's last step must also show a gap before a key's first document.
+func TestManualListsEveryGap(t *testing.T) {
 	shop := tooltest.InPostgres(t, `CREATE TABLE documents (number_key text, number bigint);
 INSERT INTO documents VALUES ('a', 1), ('a', 2), ('a', NULL), ('b', 2), ('b', 3), ('b', 6)`)
 
@@ -65,7 +65,7 @@ INSERT INTO documents VALUES ('a', 1), ('a', 2), ('a', NULL), ('b', 2), ('b', 3)
 	}
 }
 
-// An operator who has only deleted the contradicting requests is left with a gap, which the runbook must show.
+// An operator who has only deleted the contradicting requests is left with a gap, which the manual must show.
 func TestLateWriterAfterTheShortRemedy(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 
@@ -77,8 +77,8 @@ func TestLateWriterAfterTheShortRemedy(t *testing.T) {
 	o.ids.Exec(suggestedDelete.FindString(out))
 	o.expect("retry", 0, "a-lost INV-2026-000005")
 
-	if gaps := fmt.Sprint(o.followRunbook()); gaps != "[[acme/2026 3 3]]" {
-		t.Errorf("the runbook shows the gaps %s", gaps)
+	if gaps := fmt.Sprint(o.followManual()); gaps != "[[acme/2026 3 3]]" {
+		t.Errorf("the manual shows the gaps %s", gaps)
 	}
 }
 
@@ -202,8 +202,8 @@ func (o *office) restoreDuring(documents []string) {
 	}
 }
 
-// followRunbook takes steps 2 to 5, and returns the gaps that the last one lists.
-func (o *office) followRunbook() sqltest.Rows {
+// followManual takes steps 2 to 5, and returns the gaps that the last one lists.
+func (o *office) followManual() sqltest.Rows {
 	code := manual.Code(o.t, "docs/gapless.md", "A late writer")
 	list := strings.TrimPrefix(strings.TrimSpace(code[0]), "sudo ")
 	assign := strings.TrimPrefix(strings.TrimSpace(code[3]), "sudo ")

@@ -27,7 +27,7 @@ func (s situation) conditions() map[string]bool {
 		"[Two clusters]":    s.split,
 		"`has data that this detached cluster lacks`": says("has data that this detached cluster lacks"),
 		"restored an archive without a hold, but":     s.mistaken,
-		"has a usable archive, and is not detached":   s.attached && !says("unusable"),
+		"has an archive that still exists":            s.attached && !says("unusable"),
 		"saved [data at risk]":                        s.rescued && !says("lost commits"),
 		"has [lost commits]":                          says("lost commits"),
 		"A node still has its data":                   s.survivor && !says("its data as lost"),

@@ -1,7 +1,7 @@
 package config
 
-// The Help methods implement kong.HelpProvider. Their text follows the command's summary in --help, in
-// the man pages and in docs/reference.md.
+// The Help methods implement kong.HelpProvider. Their text follows the command's summary in --help and in the
+// man pages. The text of serve is also in docs/reference.md.
 
 // Help returns the detailed description of the command.
 func (*Serve) Help() string {
