@@ -216,8 +216,8 @@ func (s *site) psql() string { return "sudo psql -h /run/seqd -p 5433 -U postgre
 // serviceOwnsItsFiles checks that no node has a file of another user, or the key of a CA.
 func (s *site) serviceOwnsItsFiles() {
 	for _, h := range s.nodes {
-		out := s.output(h,
-			"sudo find /var/lib/seqd /etc/seqd/tls -ignore_readdir_race ! -user seqd -ls -o -name ca.key -ls")
+		out := s.output(h, "sudo find /var/lib/seqd /etc/seqd -ignore_readdir_race "+
+			`\( -path '/var/*' -o -path '/etc/seqd/tls*' \) \( ! -user seqd -o -name ca.key \) -ls`)
 		if strings.Contains(out, "/seqd") {
 			s.t.Errorf("unexpected files on %s:\n%s", h.name, out)
 		}

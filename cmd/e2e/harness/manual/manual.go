@@ -86,7 +86,7 @@ type Block struct {
 func Blocks(text string) (blocks []Block) {
 	open := false
 	prompted := false
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(fenced.ReplaceAllString(text, "")) {
 		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
 		if indented && !open {
 			blocks = append(blocks, Block{})

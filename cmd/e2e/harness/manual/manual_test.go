@@ -35,7 +35,7 @@ func TestOnlyWordingIsChecked(t *testing.T) {
 }
 
 func TestBlocksSeparateCommandsFromOutput(t *testing.T) {
-	got := Blocks("Run:\n\n    # On db1:\n    $ a\n    $ b\n    one\n    two\n\n    c\n    d\n")
+	got := Blocks("Run:\n\n    # On db1:\n    $ a\n    $ b\n    one\n    two\n\n    c\n    d\n\n```yaml\n    e\n```\n")
 	want := []Block{
 		{Where: "db1", Commands: []string{"a", "b"}, Shown: []string{"", "one\ntwo\n"}},
 		{Commands: []string{"c", "d"}, Shown: []string{"", ""}},
