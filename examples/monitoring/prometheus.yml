@@ -8,3 +8,6 @@ scrape_configs:
     scrape_interval: 15s
     static_configs:
       - targets: ["db1.example.org:9433", "db2.example.org:9433", "db3.example.org:9433"]
+  - job_name: seqd-check # node_exporter, where "seqd advance --check" runs. Omit this job if you scrape it already.
+    static_configs:
+      - targets: ["db1.example.org:9100"]

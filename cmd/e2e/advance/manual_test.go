@@ -55,7 +55,7 @@ func (c *company) localize(text string) string {
 	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.DSN(),
 		"host=pg1 dbname=shop user=watcher", c.eu.DSN()+reader, "host=pg2 dbname=shop user=watcher", c.us.DSN()+reader,
 		"sudo ", "", "seqd health", "seqd health --node "+c.node, "/var/lib/seqd", "data --skip 1",
-		"/var/backups/seqd", "backup --data-dir data --skip 1").Replace(text)
+		"/var/backups/seqd", "backup --data-dir data --skip 1", "/etc/seqd/", "").Replace(text)
 }
 
 var (

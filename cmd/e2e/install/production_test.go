@@ -1,6 +1,7 @@
 package install
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,8 +25,11 @@ const (
 	installAlerts   = "8. Install the alerts"
 )
 
+// aloneSetting matches the setting with which a restored node does not wait for the others.
+var aloneSetting = regexp.MustCompile(`bootstrap-expect: \d`)
+
 // production follows the whole recipe, and runs its scheduled jobs as cron would. It then loses two of the three
-// machines, and restores the archive.
+// machines, and restores the archive before they are replaced.
 func production(s *site) {
 	t := s.t
 	for n := 1; n <= 3; n++ {
@@ -66,11 +70,14 @@ func production(s *site) {
 
 	t.Log("Two machines are lost")
 	s.loseMachines()
+	s.appendTo(db1, settings, aloneSetting.FindString(manual.Section(t, recoveryPage, stepOne))+"\n")
+	s.playOn("db1", section(t, recoveryPage, stepOne))
+	s.restoreArchive()
+	c.nextvalAt(1)
+
 	s.equip(newMachines)
 	s.configure(newMachines)
 	s.restart(newMachines)
-	s.follow(recoveryPage, stepOne)
-	s.restoreArchive()
 	s.awaitCluster(db1)
 	c.nextvalAt(1, 2, 3)
 }
