@@ -147,6 +147,33 @@ func TestReleaseWithUnknownOutcome(t *testing.T) {
 	}
 }
 
+func loseRelease(engine.ReleaseItem) error { return sqlstate.UnknownOutcome(nil) }
+
+// failRelease takes n values, and waits for the release of the idle sequence, which gets the error of fail instead of
+// being logged. It returns the last value.
+func failRelease(t *testing.T, l *fakeLog, s *Sequence, n int, fail func(engine.ReleaseItem) error) int64 {
+	t.Helper()
+
+	releases := 0
+	l.a.propose = func(ctx context.Context, c engine.Command) (engine.Result, error) {
+		if release, ok := c.(*engine.Release); ok && releases == 0 {
+			releases++
+			return engine.Result{}, fail(release.Items[0])
+		}
+		return l.propose(ctx, c)
+	}
+
+	last := burst(t, s, n)
+	time.Sleep(3 * idleAfter)
+	synctest.Wait()
+
+	if releases == 0 {
+		t.Fatal("no release was proposed")
+	}
+
+	return last
+}
+
 // A release keeps a few values. If its entry is lost, the next reservation does not continue them.
 func TestValuesKeptByALostRelease(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -160,16 +187,11 @@ func TestValuesKeptByALostRelease(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
 				l.a.light.allEarly.Store(c.early)
-				l.a.propose = func(ctx context.Context, c engine.Command) (engine.Result, error) {
-					if _, release := c.(*engine.Release); release {
-						return engine.Result{}, sqlstate.UnknownOutcome(nil)
-					}
-					return l.propose(ctx, c)
-				}
-
 				s := l.create("s", nil)
-				last := burst(t, s, 10_000)
-				time.Sleep(3 * idleAfter)
+				last := failRelease(t, l, s, 10_000, loseRelease)
+				if s.left == 0 {
+					t.Fatal("the release has kept no values")
+				}
 
 				for range 100 {
 					b, _, err := s.NextRange(bounded(t), 1, c.size, false)
@@ -186,4 +208,43 @@ func TestValuesKeptByALostRelease(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If the discarded values were the last ones, no further reservation shows the gap. Calls must fail, and not wait.
+func TestLostReleaseAtTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+		s := l.create("s", func(p *sequence.Params) { p.Max = 20 })
+		value(t, s, 1)
+		discardReserved([]*Sequence{s})
+
+		_, _, err := s.Next(bounded(t), 1)
+		if code := sqlstate.From(err).Code; code != sqlstate.SequenceGeneratorLimitExceeded {
+			t.Errorf("got %v, want an exhausted sequence", err)
+		}
+	})
+}
+
+// An abandoned reservation can be applied while a release waits. If the release then fails, its values must stay
+// discarded, because they precede those of that reservation.
+func TestFailedReleaseAfterLateReservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+		s := l.create("s", nil)
+		last := failRelease(t, l, s, 10_000, func(item engine.ReleaseItem) error {
+			late := engine.ReserveItem{ID: item.ID, Epoch: item.Epoch, Count: 100}
+			if _, err := l.propose(t.Context(), &engine.Reserve{Items: []engine.ReserveItem{late}}); err != nil {
+				t.Error(err)
+			}
+			return ErrNotServing
+		})
+
+		for range 200 {
+			v := value(t, s, 1)
+			if v <= last {
+				t.Fatalf("got %d after %d", v, last)
+			}
+			last = v
+		}
+	})
 }
