@@ -70,8 +70,9 @@ func production(s *site) {
 
 	t.Log("Two machines are lost")
 	s.loseMachines()
-	s.appendTo(db1, settings, aloneSetting.FindString(manual.Section(t, recoveryPage, stepOne))+"\n")
 	s.playOn("db1", section(t, recoveryPage, stepOne))
+	s.appendTo(db1, settings, aloneSetting.FindString(manual.Section(t, recoveryPage, stepOne))+"\n")
+	s.restart("db1")
 	s.restoreArchive()
 	c.nextvalAt(1)
 

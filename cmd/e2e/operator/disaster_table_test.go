@@ -39,7 +39,7 @@ func (s situation) conditions() map[string]bool {
 const fromArchive = "seqd restore --from-archive ID"
 
 // tableRow matches the rows that create a new cluster from existing data.
-var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| Steps 1 to 3, with \[` + "`(.*?)`")
+var tableRow = regexp.MustCompile(`(?m)^\| (.*) \|.* Steps 1 to 3, with \[` + "`(.*?)`")
 
 // command returns the command in the first row of the manual's table that applies.
 func (s situation) command(t *testing.T) string {
