@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -210,19 +211,38 @@ func TestValuesKeptByALostRelease(t *testing.T) {
 	}
 }
 
-// If the discarded values were the last ones, no further reservation shows the gap. Calls must fail, and not wait.
-func TestLostReleaseAtTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
-		s := l.create("s", func(p *sequence.Params) { p.Max = 20 })
-		value(t, s, 1)
-		discardReserved([]*Sequence{s})
+// If the discarded values were the last ones, no block follows them. A call must not wait forever, and may fail only if
+// the release is really lost.
+func TestUnknownReleaseAtTheLimit(t *testing.T) {
+	for isLate, want := range map[bool]string{true: "2", false: string(sqlstate.SequenceGeneratorLimitExceeded)} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+			s := l.create("s", func(p *sequence.Params) { p.Max = 20 })
+			value(t, s, 1)
 
-		_, _, err := s.Next(bounded(t), 1)
-		if code := sqlstate.From(err).Code; code != sqlstate.SequenceGeneratorLimitExceeded {
-			t.Errorf("got %v, want an exhausted sequence", err)
-		}
-	})
+			s.mu.Lock()
+			item, _ := s.trimReserved(0)
+			s.mu.Unlock()
+
+			isPending := isLate
+			l.a.propose = func(ctx context.Context, c engine.Command) (engine.Result, error) {
+				if isPending { // No command overtakes the release.
+					isPending = false
+					_, _ = l.propose(ctx, &engine.Release{Items: []engine.ReleaseItem{item}})
+				}
+				return l.propose(ctx, c)
+			}
+
+			b, _, err := s.Next(bounded(t), 1)
+			got := fmt.Sprint(b.First)
+			if err != nil {
+				got = string(sqlstate.From(err).Code)
+			}
+			if got != want {
+				t.Errorf("late=%t: got %s, want %s", isLate, got, want)
+			}
+		})
+	}
 }
 
 // An abandoned reservation can be applied while a release waits. If the release then fails, its values must stay
