@@ -1,7 +1,7 @@
 // Package sql has no code. The packages below it implement SQL, and its test runs their scenario files.
 //
 // docs/differences.md lists the differences from PostgreSQL 15 that can affect an application, and the scenarios mark
-// others with "# differs". The following ones are rare, and no error message explains them.
+// others with "# differs". The following ones are rare.
 //
 // # Sequences and queries
 //
@@ -66,6 +66,29 @@
 //   - SQL functions are not inlined, and calls can be nested at most 1,000 levels deep.
 //   - An assignment to an array element copies the array. To build a large array, use array_agg.
 //   - The extension hstore supports only its constructors, and pg_trgm only show_trgm, similarity and similarity_dist.
+//
+// # Transactions
+//
+//   - ROLLBACK TO SAVEPOINT keeps the locks of ALTER SEQUENCE if the transaction had altered a sequence before the
+//     savepoint.
+//   - A transaction that creates a view fails with 40001 if another one alters the view's table.
+//   - At REPEATABLE READ and SERIALIZABLE, using a table can fail with 40001 if another transaction has rewritten it
+//     since the snapshot, or has both added or converted a column and changed rows. Where PostgreSQL shows an empty
+//     table after a rewrite or TRUNCATE, seqd shows the snapshot's rows if it can.
+//   - At those levels, a transaction that rewrites a table cannot use it afterward if another one has changed its rows
+//     since the snapshot. It gets 40001, unless it has begun with LOCK TABLE.
+//
+// # Locales and versions
+//
+//   - Turkish, Azerbaijani and PG_UNICODE_FAST are rejected even as LC_CTYPE, because they convert case differently.
+//   - The collation of a column or a domain does not apply to a function's parameters and variables, including NEW and
+//     OLD, or within a unique index that calls a user-defined function.
+//   - A few rare forms of the types that are stored as text fail with 0A000, such as a comment in a jsonpath, or a
+//     DOCTYPE that has definitions.
+//   - The reported version enables only two features. With a later one than 15, seqd accepts the few forms of SQL/JSON
+//     that Django sends. From 17 on, one transaction can create an enum, add a label and insert it without a warning.
+//   - pg_dump and pg_dumpall treat seqd as PostgreSQL 15, so pg_dumpall fails if a role membership has INHERIT or SET
+//     options.
 //
 // # Views
 //
