@@ -175,6 +175,30 @@ func failRelease(t *testing.T, l *fakeLog, s *Sequence, n int, fail func(engine.
 	return last
 }
 
+// A release with an unknown outcome can be applied much later. Its values must stay unused meanwhile, because the next
+// leader would return them again.
+func TestLateReleaseFreesNoUsedValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+		s := l.create("s", nil)
+
+		var late engine.ReleaseItem
+		failRelease(t, l, s, 10_000, func(item engine.ReleaseItem) error {
+			late = item
+			return loseRelease(item)
+		})
+
+		last := burst(t, s, 40) // The release has kept at most 32.
+		if _, err := l.propose(t.Context(), &engine.Release{Items: []engine.ReleaseItem{late}}); err != nil {
+			t.Fatal(err)
+		}
+
+		if stored := l.position(s.id).State.LastValue; stored < last {
+			t.Errorf("the log continues after %d, but %d was returned", stored, last)
+		}
+	})
+}
+
 // A release keeps a few values. If its entry is lost, the next reservation does not continue them.
 func TestValuesKeptByALostRelease(t *testing.T) {
 	for name, c := range map[string]struct {
