@@ -138,8 +138,8 @@ func TestDumpKeys(t *testing.T) {
 	}
 }
 
-// TestGaplessNumbers follows the procedure in docs/gapless.md, and then moves the result to PostgreSQL with the commands
-// in the extension's README.
+// TestGaplessNumbers follows the procedure in docs/gapless.md, and then moves the result to PostgreSQL with the
+// commands in the extension's README.
 func TestGaplessNumbers(t *testing.T) {
 	t.Parallel()
 

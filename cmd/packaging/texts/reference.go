@@ -57,7 +57,10 @@ type Metric struct{ Name, Labels, Help string }
 func Reference(root config.Command, metrics []Metric) string {
 	var b strings.Builder
 	b.WriteString(referenceHead + commandsHead)
-	listCommands(&b, root.Commands)
+	for _, c := range all(root) {
+		fmt.Fprintf(&b, "| `seqd %s` | %s |\n", c.Name, markdown(c.Help))
+	}
+
 	b.WriteString("\n" + wrap(markdown(precedence), "") + encodings)
 
 	b.WriteString("\n### Exit status\n\n")
@@ -77,16 +80,6 @@ func Reference(root config.Command, metrics []Metric) string {
 	}
 
 	return b.String() + "\n" + limits
-}
-
-// listCommands writes a table row for each command that has no subcommands.
-func listCommands(b *strings.Builder, commands []config.Command) {
-	for _, c := range commands {
-		if len(c.Commands) == 0 {
-			fmt.Fprintf(b, "| `seqd %s` | %s |\n", c.Name, markdown(c.Help))
-		}
-		listCommands(b, c.Commands)
-	}
 }
 
 // listSettings writes the section with the flags of seqd serve.
