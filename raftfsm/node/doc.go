@@ -53,6 +53,7 @@
 //	logEvents           logs them
 //	risk.watch          checks the data directory, if there is one       health.risk
 //	keepOriginal        renews the mark that tells it from a copy
+//	recordCommits       records the commit index for the next process    the file of that record
 //	compactor.Run       takes snapshots
 //
 // A node with a cluster port also runs these:
@@ -61,7 +62,6 @@
 //	detectRemoval       asks whether the node is still a member
 //	announce            reports a new address, until it is recorded
 //	keepReady           keeps connections to the other members open
-//	recordCommits       records the commit index for the next process    the file of that record
 //
 // While a leader serves, it runs the tasks that Node.becomeServing lists. Raft's own goroutines call logObserver, the
 // callbacks of the transport, and Node.onLogStall, which owns stall.full. The archiver and the checker have

@@ -22,8 +22,7 @@ import (
 // recordCommitsEvery is the interval at which a node records its last committed entry for the next process.
 const recordCommitsEvery = time.Second
 
-// recordCommits keeps the record of the last committed entry current, until Raft shuts down. It records nothing while
-// the cluster has only one member.
+// recordCommits keeps the record of the last committed entry current, until Raft shuts down.
 func (n *Node) recordCommits() {
 	tick := time.NewTicker(recordCommitsEvery)
 	defer tick.Stop()
@@ -36,7 +35,7 @@ func (n *Node) recordCommits() {
 			running = false
 		}
 
-		if n.raft.CommitIndex() > recorded && len(n.servers()) > 1 {
+		if n.raft.CommitIndex() > recorded {
 			index, term := n.raftLog.Committed()
 			if n.store.WriteCommitted(index, term) == nil { // The Raft log reports a disk that fails.
 				recorded = index

@@ -149,3 +149,31 @@ func TestNoFalseProofOfLostCommits(t *testing.T) {
 		}
 	})
 }
+
+// The other files of the directory stay in place, so it does not look like a copy.
+func TestEarlierLogDoesNotStart(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+			m := x.ranAlone(true)
+			earlier := m.snapshotDisk()
+
+			m.start()
+			create(t, m.node.Load(), "later", nil)
+			time.Sleep(recordCommitsEvery)
+			m.stop(clean)
+			current := m.snapshotDisk()
+
+			putBack := func(from string) {
+				for _, name := range []string{"raft.db", "raft.tail", "snapshots"} {
+					must(t, os.RemoveAll(filepath.Join(m.config.DataDir, name)))
+					must(t, os.Rename(filepath.Join(from, name), filepath.Join(m.config.DataDir, name)))
+				}
+			}
+
+			putBack(earlier)
+			m.staysStopped("replaced with earlier copies")
+			putBack(current)
+			m.start()
+		})
+	}
+}

@@ -10,6 +10,9 @@ import (
 // Raft does not store its commit index, so a restarted node could not tell that a leader lacks committed entries.
 // committedFile therefore names a recently committed entry. The file is never synced. If it is missing, outdated or
 // damaged, the node only has less proof.
+//
+// Invariant: the entry is durable on this node before it is recorded (see overlap.go). A log that ends earlier has
+// therefore lost it.
 
 // commitRecord returns the contents of committedFile for an entry, including their checksum.
 func commitRecord(index, term uint64) string {
@@ -55,4 +58,15 @@ func (s *Store) ReadCommitted() (index, term uint64) {
 	}
 
 	return index, term
+}
+
+// checkHasCommitted returns an error if the verified log ends before the recorded entry. That reveals an earlier copy
+// of only Raft's files, which leaves originalFile valid.
+func (s *Store) checkHasCommitted() error {
+	if committed, _ := s.ReadCommitted(); committed > s.found.end() {
+		return fmt.Errorf("the Raft log ends at entry %d, but this node has stored entry %d before. "+
+			"Its files were replaced with earlier copies, or its disk has lost writes. %s",
+			s.found.end(), committed, replaceAdvice)
+	}
+	return nil
 }

@@ -60,8 +60,7 @@ func verifyOrSalvage(d *Dir) (c *contents, warning string, err error) {
 		return nil, "", err
 	}
 
-	base, _ := c.base()
-	return c, d.salvaged.warning(path, damage, max(base, c.last)), nil
+	return c, d.salvaged.warning(path, damage, c.end()), nil
 }
 
 // readSkippingBadBlocks reads a tail file. Unreadable and missing parts are zero, which no valid sector is. Smaller

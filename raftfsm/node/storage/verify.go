@@ -74,6 +74,12 @@ func (c *contents) base() (index, term uint64) {
 	return c.snapshot.Index, c.snapshot.Term
 }
 
+// end returns the index of the last entry in the log or the snapshot.
+func (c *contents) end() uint64 {
+	base, _ := c.base()
+	return max(c.last, base)
+}
+
 // verify returns the valid contents of a data directory, or an error if its files are corrupt or inconsistent with each
 // other. It runs before any file is opened for writing. Without this check, the raft library would often start with
 // entries missing, and seqd would return duplicate values.
