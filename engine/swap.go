@@ -82,10 +82,14 @@ func (s *Sequence) ValuesBetween(from, to sequence.State) (n uint64, ok bool) {
 const MaxSwap = 1 << 20
 
 // HasRoomFor reports whether a setval may allocate n values after a position in the hope of using them. They must
-// all exist, because a shortened range would exhaust the sequence. They must also be few enough to skip.
+// all exist, because a shortened range would exhaust the sequence. They must also be few enough to skip. A small
+// sequence is judged by all of its values, so that ordinary blocks fit up to its limit.
 func (s *Sequence) HasRoomFor(at sequence.State, n uint64) bool {
-	left := s.Params.ValuesLeft(at)
-	return n <= left && n <= max(MaxSwap, left/ReserveDivisor)
+	const ordinaryBlock, shareOfAll = 1024, 16
+
+	p := s.Params
+	left, all := p.ValuesLeft(at), max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))
+	return n <= left && n <= max(MaxSwap, left/ReserveDivisor) && n <= max(ordinaryBlock, all/shareOfAll)
 }
 
 // TurnAction is a request of a session that expects to call setval. During the session's turn, the leader makes other

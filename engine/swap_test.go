@@ -75,7 +75,9 @@ func TestHasRoomFor(t *testing.T) {
 		{100, calledAt(100), 0},
 		{100, sequence.State{LastValue: 100}, 1},
 		{100, calledAt(10), 90},
-		{2 * MaxSwap, calledAt(1), MaxSwap},
+		{10_000, calledAt(1), 1024},
+		{32_001, calledAt(20_000), 2000},
+		{32 * MaxSwap, calledAt(1), MaxSwap},
 		{large + 1, calledAt(1), large / ReserveDivisor},
 	} {
 		seq := uncachedSequence(test.maximum)

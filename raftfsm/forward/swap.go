@@ -43,9 +43,11 @@ func (s *Sequence) swapByRange(ctx context.Context, owner uint64, q engine.Swap)
 		return engine.SwapResult{}, err
 	}
 
-	// A commit would not compare the position, so it is avoided even for a block that exceeds the limit.
+	// A commit would not compare the position, so it is avoided for any block that the sequence can afford to skip.
 	def := s.local.Definition()
-	if n, _ := def.ValuesBetween(q.From, q.To); q.Limit > 0 && def.HasRoomFor(q.From, n) {
+	if n, _ := def.ValuesBetween(q.From, q.To); !def.HasRoomFor(q.From, n) {
+		q.Limit = 0
+	} else if q.Limit > 0 {
 		q.Limit = n
 	}
 

@@ -266,6 +266,21 @@ func TestLargeBlockNeedsNoCommitInOldFormat(t *testing.T) {
 	})
 }
 
+// Two such ranges would exhaust the sequence.
+func TestJumpInSmallSequenceIsNoRangeInOldFormat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.format.Store(engine.ComparisonFormat - 1)
+		c.lead(0)
+		s := c.nodes[0].create(t, "s", func(p *sequence.Params) { p.Max = 32767 })
+		value(t, s, 1)
+
+		if r, err := s.Swap(t.Context(), 1, blockOf(1, 30_000)); err != nil || r.Outcome != engine.SwapInLog {
+			t.Errorf("got %+v, %v", r, err)
+		}
+	})
+}
+
 // TestOvertakenRangeIsAConflict lets another session allocate 2 after swapByRange has read the position.
 func TestOvertakenRangeIsAConflict(t *testing.T) {
 	for spare, want := range map[uint64]sequence.Block{0: {}, 10: block(12, 21, 1)} {

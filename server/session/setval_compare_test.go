@@ -137,6 +137,9 @@ func TestEveryReadIsCompared(t *testing.T) {
 		do("SELECT nextval('s') INTO v FROM generate_series(1, 1); PERFORM my_set(v + 10)"):      failed,
 		do("SELECT nextval('s')::int INTO v FROM generate_series(1, 1); PERFORM my_set(v + 10)"): failed,
 
+		do("v := nextval('s'); BEGIN ALTER SEQUENCE s CACHE 1; RAISE 'undo'; EXCEPTION WHEN others THEN END; " +
+			"PERFORM setval('s', v + 10)"): failed,
+
 		"SELECT setval('s', last_value + 10) FROM s":                                     failedOnRead,
 		"SELECT setval('s', pg_sequence_last_value('s') + 10)":                           failedOnRead,
 		"SELECT setval('s', last_value + 10) FROM pg_sequences WHERE sequencename = 's'": failedOnRead,

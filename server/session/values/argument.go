@@ -36,8 +36,7 @@ const (
 	// maxConflicts limits how often the arguments are evaluated again. Only a turn that ends too early, or the lack of
 	// turns in release 1.1.0, can cause more than two conflicts.
 	maxConflicts = 5
-	// smallBlock is the largest spare range after the first conflict. A larger one must wait until a second attempt has
-	// had the same size, because a jump to a constant would only waste it.
+	// smallBlock is the largest spare range that is allocated before its size is confirmed; see spareSize.
 	smallBlock = 1024
 )
 
@@ -106,17 +105,19 @@ func (a *Argument) rangeSize(seq *engine.Sequence, r *reading, to sequence.State
 	return 0
 }
 
-// spareSize returns the size of the spare range to ask for, given the result of rangeSize.
-func (a *Argument) spareSize(n uint64) uint64 {
-	if n <= smallBlock || n == a.size {
+// spareSize returns the size of the spare range to ask for, given the result of rangeSize and the number of values that
+// the sequence has left. A jump to a constant would only waste that range. Unless the sequence can afford that, a second
+// attempt must first confirm the size.
+func (a *Argument) spareSize(n, left uint64) uint64 {
+	if n <= min(smallBlock, left/engine.ReserveDivisor) || n == a.size {
 		return n
 	}
 	return 0
 }
 
-// repeat prepares the next attempt after a conflict, given the result of rangeSize.
-func (a *Argument) repeat(n uint64, conflict engine.SwapResult) {
-	sizeUnconfirmed := n > smallBlock && a.conflicts == 0
+// repeat prepares the next attempt after a conflict, given the results of rangeSize and spareSize.
+func (a *Argument) repeat(n, spare uint64, conflict engine.SwapResult) {
+	sizeUnconfirmed := spare < n && a.conflicts == 0
 	a.needsTurn = conflict.Block.Increment == 0 && !sizeUnconfirmed
 
 	a.conflicts++

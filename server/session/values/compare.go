@@ -12,7 +12,7 @@ import (
 // the position that the statement has seen, the effect is PostgreSQL's. Otherwise the first matching row decides:
 //
 //	1. The new position is before the reading.        The client means to go back, so nothing is compared.
-//	2. It claims no value that the session lacks.     Leave the position alone.
+//	2. It claims no value that the session lacks.     Move only forward.
 //	3. The arguments can be evaluated again.          Do that; see Argument.
 //	4. It is behind the sequence; no table was read.  Fail with 40001 (serialization_failure).
 //	5. Anything else: a block, or a harmless jump.    Move only forward, and warn.
@@ -82,7 +82,7 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 	repeats := claims && a.mayRepeat(r)
 	if repeats {
 		size = a.rangeSize(seq, r, to)
-		q.Spare = a.spareSize(size)
+		q.Spare = a.spareSize(size, p.ValuesLeft(q.From))
 	}
 
 	result, err := s.swap(h, r, seq, q)
@@ -106,10 +106,10 @@ func (s *Caller) compareAndSet(h Setter, r *reading, seq *engine.Sequence, to se
 	}
 
 	switch {
-	case !claims:
-		return s.moveForward(r.entry, seq, now, now)
+	case !claims: // The position can have moved back, as when a node has returned its cache.
+		return s.moveForward(r.entry, seq, now, to)
 	case repeats:
-		a.repeat(size, result)
+		a.repeat(size, q.Spare, result)
 		return engine.ErrRepeatSetval
 	case sequence.MovesBackward(to, now, p.Increment) && !h.HasReadTables():
 		return engine.ErrConcurrentUpdate().

@@ -155,6 +155,14 @@ func TestRaiseOfUnusedSequence(t *testing.T) {
 	s.expect("50 54 0", s.setval(v, true), s.position(), fmt.Sprint(s.warnings))
 }
 
+// A node that shuts down gives its cached values back, and so does another session's peek.
+func TestRaiseAfterMoveBack(t *testing.T) {
+	s := newSetter(t, 1)
+	v := s.lastValue()
+	s.setElsewhere(5)
+	s.expect("10 10 0", s.setval(v, true), s.position(), fmt.Sprint(s.warnings))
+}
+
 func TestSetvalInLaterStatementIsUnconditional(t *testing.T) {
 	s := newSetter(t, 1)
 	v := s.nextval()
@@ -414,6 +422,19 @@ func TestSeveralCallsInOneStatement(t *testing.T) {
 		})
 	}
 
+	t.Run("a nextval under a lock does not continue a turn", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.outlook = values.Outlook{Scope: 1, Effect: setvals.Computed}
+		v := s.nextval()
+		s.elsewhere(5) // The turn has lapsed.
+
+		tx := s.begin()
+		seq, at, err := s.caller().Lock(named(tx), "s", engine.ShareRowExclusive)
+		s.must(errors.Join(err, tx.AlterSequence(seq, engine.Definition{Params: seq.Params, State: at.State}, at)))
+		s.nextval()
+		s.expect("40001", s.setval(v+2, true))
+	})
+
 	t.Run("a peek after a gap", func(t *testing.T) {
 		s := newSetter(t, 1)
 		s.nextval()
@@ -533,6 +554,14 @@ func TestRepeatedArguments(t *testing.T) {
 		s.overtake(2, 5)
 		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return max(s.nextval(), 5000) }, true)
 		s.expect("5000 5000 1", got, s.position(), fmt.Sprint(s.node.turns))
+	})
+
+	t.Run("nor does a short one in a small sequence", func(t *testing.T) {
+		s := newSetter(t, 1)
+		s.alter(func(seq *engine.Sequence) { seq.Params.Max = 1000 })
+		s.overtake(1, 5)
+		got := s.setvalOf(values.Argument{Repeatable: true}, func() int64 { return max(s.nextval(), 500) }, true)
+		s.expect("500 500", got, s.position())
 	})
 
 	t.Run("the last values are not used up", func(t *testing.T) {

@@ -76,6 +76,17 @@ func (t *State) noteUnlock(oid engine.OID, at sequence.State) {
 	}
 }
 
+// NoteLocksReleased undoes noteLock for all sequences. The statement can continue after that, as in a function that
+// catches an exception.
+func (t *State) NoteLocksReleased() {
+	if w := t.watch; w != nil {
+		w.first.locked = false
+		for _, r := range w.more {
+			r.locked = false
+		}
+	}
+}
+
 // RunWatched is like Run, for a statement that can call setval. The call must not be Keyed.
 func (s *Caller) RunWatched(c *Call) error {
 	a := s.State.watch.argumentOf(c.Sequence)
@@ -124,7 +135,8 @@ func (s *Caller) noteAllocation(c *Call) {
 	}
 
 	sameScope := r.enter(s.Outlook.Scope) && !r.onlySaw
-	sameTurn := r.turn != 0 && r.turn == r.atTurn && c.Kind != Range
+	askedLeader := c.private == nil && c.Kind != Range // Otherwise nothing has confirmed that the turn still lasts.
+	sameTurn := askedLeader && r.turn != 0 && r.turn == r.atTurn
 	switch {
 	case !r.continues():
 		r.restart(start, at)
