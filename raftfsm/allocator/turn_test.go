@@ -469,3 +469,13 @@ func TestAwaitUnlockFollowsQueuedLock(t *testing.T) {
 		})
 	}
 }
+
+func TestNextLeaderUsesOtherTurnNumbers(t *testing.T) {
+	afterFirstValue(t, func(t *testing.T, l *fakeLog, s *Sequence) {
+		old := takeTurn(t, s, 1, engine.TurnNext).Turn
+		s = l.restart(s, (*fakeLog).crash)
+		if next := takeTurn(t, s, 1, engine.TurnNext).Turn; next == old {
+			t.Errorf("both turns have the number %d", old)
+		}
+	})
+}
