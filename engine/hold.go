@@ -47,8 +47,8 @@ func resumedText(hold string, database OID) string {
 	return hold + " " + strconv.FormatUint(uint64(database), 10)
 }
 
-// Hold begins a hold. The ID must differ from those of all earlier holds. The change is not replicated, so use Hold
-// only to prepare the initial state of a new cluster, whose log index is given.
+// Hold begins a hold, whose ID must differ from those of all earlier ones, or continues the current one. The change is
+// not replicated, so use Hold only to prepare the initial state of a new cluster, whose log index is given.
 func (s *Store) Hold(index uint64, id string) {
 	s.catalog = s.catalog.fork()
 	s.catalog.notes.add(holdMarker(id).at(index))

@@ -87,3 +87,18 @@ func TestAlterIsNoAdvance(t *testing.T) {
 		}
 	}
 }
+
+// A cluster is lost during its hold, and restored from its archive.
+func TestSkipOfRestoreIsNoAdvance(t *testing.T) {
+	s := newScript(t)
+	tx := s.begin()
+	oid := s.create(tx, "s")
+	s.commit(tx)
+	s.store.Hold(s.index, "hold")
+
+	s.index++
+	s.store.SkipEach(s.index, func(*Database, *Sequence, sequence.State) uint64 { return 10 })
+	if tx = s.begin(); tx.view.holdID() != "hold" || tx.AdvancedInHold(find(tx, "s"), s.position(oid)) {
+		t.Error("the skip has changed the hold, or counts as an advance")
+	}
+}

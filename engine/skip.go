@@ -21,7 +21,7 @@ type SkipCount func(*Sequence, sequence.State) (uint64, error)
 
 // SkipEach advances every sequence by the number of values that steps returns for it, and makes index its epoch, even
 // if that number is 0. The change is not replicated, so use SkipEach only to prepare the initial state of a new
-// cluster.
+// cluster. A hold continues, and the new epochs do not count as the operator's advance.
 //
 // A database and its template can share the memory that holds their sequence positions. They keep sharing it where
 // the new positions are equal.
@@ -61,6 +61,10 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 		if old, _ := tableGet(s.positions, db.OID); old.root != nil {
 			tablePut(&s.positions, db.OID, dense[packed]{root: skip(db, old.root)})
 		}
+	}
+
+	if hold := s.catalog.holdID(); hold != "" {
+		s.Hold(index, hold)
 	}
 }
 

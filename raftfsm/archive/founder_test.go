@@ -176,3 +176,25 @@ func TestRestoreWithHold(t *testing.T) {
 		})
 	}
 }
+
+// A position is taken for evidence that the load has reached the sequence, so a restore must not invent one.
+func TestRestoreDuringLoad(t *testing.T) {
+	for u, wantSkip := range map[engine.Unpositioned]bool{
+		{Loader: engine.Loader{PID: 7, Start: 1}}: false,
+		{Suspended: true}:                         false,
+		{}:                                        true, // A loaded schema serves.
+	} {
+		withServer(t, func(t *testing.T, s *server) {
+			s.start().populate()
+			tx := engine.Begin(s.Catalog(), plain.Database, nil)
+			s.must(tx.SetUnpositioned(plain.Sequence, u))
+			_, err := s.Commit(t.Context(), 1, tx.Commit())
+			s.must(err)
+
+			at, err := s.lose().start().Sequence(plain).Position(t.Context())
+			if err != nil || at.State.IsCalled != wantSkip {
+				t.Errorf("%+v: the position is %+v, %v", u, at.State, err)
+			}
+		})
+	}
+}

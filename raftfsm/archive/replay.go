@@ -129,7 +129,11 @@ func replay(ctx context.Context, store Store, at Place, tip header) (*State, err
 	}
 
 	h.Index = tip.index + 1
-	s.SkipEach(h.Index, func(_ *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
+	s.SkipEach(h.Index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
+		if awaitsLoad(s, db, seq, at) {
+			return 0
+		}
+
 		return attachment.Steps(seq, at, a.Margin, a.Heartbeat.Time)
 	})
 
@@ -138,6 +142,16 @@ func replay(ctx context.Context, store Store, at Place, tip header) (*State, err
 		Store:   s,
 		Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: cluster.Largest, Archive: a},
 	}, nil
+}
+
+// awaitsLoad reports whether a failed or running load of a dump has yet to set a sequence's position. Such a sequence
+// does not serve after a restore (see package partial in server/session), unless a skip has made it look positioned.
+func awaitsLoad(s *engine.Store, db *engine.Database, seq *engine.Sequence, at sequence.State) bool {
+	u, _ := db.Unpositioned(seq.OID)
+	if at.IsCalled || u == (engine.Unpositioned{}) {
+		return false
+	}
+	return u.Suspended || s.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}).Len() == 0
 }
 
 // contents collects the newest snapshot and the entries after it. Nothing is applied until all records have been read,
