@@ -69,6 +69,8 @@ func TestFailedLoadSuspendsSequences(t *testing.T) {
 		SELECT nextval('before') => 55000
 		INSERT INTO t DEFAULT VALUES => 55000
 		SELECT seqd.resume('before') => 55000
+		ALTER SEQUENCE before START 2
+		SELECT seqd.resume('before') => 55000
 		SELECT seqd.advance('before', 70)
 		SELECT nextval('before') => 55000
 		SELECT seqd.resume('before') => t

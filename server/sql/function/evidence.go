@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/keyext"
 	"seqd/server/sql/namespace"
@@ -67,7 +68,7 @@ func (r *resumption) checkEvidence() error {
 			"Pass the IDs in use to seqd.advance or seqd.advance_shuffled, commit, and try again.")
 	case missing.Cause() != engine.Held && missing.Cause() != engine.LostAllocations:
 	case tx.ResumesKeys(r.seq.OID) && hasKeys, len(tx.LoadedKeys(r.seq)) > 0:
-	case keys.Stale():
+	case keys.Stale(), !hasKeys && r.seq.KeyUse() != engine.AnyCalls && !r.isNew():
 		return reject("cannot resume the keys of sequence \"%s\", because none has been loaded since the restore",
 			"Each key would continue from the restored data, and repeat any values that were returned later.",
 			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and try again.")
@@ -81,23 +82,34 @@ func (r *resumption) checkEvidence() error {
 	return nil
 }
 
-// isAtStart reports whether the sequence still has the position with which it was created.
+// isNew reports whether the open transaction has created the sequence, as a migration does during a hold.
+func (r *resumption) isNew() bool { return r.s.Replicated(r.seq.OID) == engine.Position{} }
+
+// isAtStart reports whether the sequence has not passed its START. ALTER SEQUENCE … START does not move it.
 func (r *resumption) isAtStart() bool {
-	at := r.s.Replicated(r.seq.OID).State
-	return !at.IsCalled && at.LastValue == r.seq.Params.Start+int64(r.s.Database().IDOffset(r.seq.OID))
+	start := sequence.State{LastValue: r.seq.Params.Start + int64(r.s.Database().IDOffset(r.seq.OID))}
+	return !sequence.MovesBackward(start, r.s.Replicated(r.seq.OID).State, r.seq.Params.Increment)
 }
 
 // skipHint explains how to choose the skip, and ends with the statement. That statement skips keys only if the sequence
-// is known to have some, or if the call concerns nothing else, because such a skip also applies to all future keys.
+// is known to use some, or if the call concerns nothing else, because such a skip also applies to all future keys.
 func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 	const (
 		n = "N greater than the number of values that the sequence"
 		k = "K greater than the number of values that its busiest key"
 	)
 
+	_, name := schemaAndName(r.s.Database(), r.seq)
+	literal := "'" + strings.ReplaceAll(name, "'", "''") + "'"
+
 	choice, call := k, "seqd.resume_keys(%s, skip => K)"
 	var lostKeys string
 	switch {
+	case r.seq.KeyUse() == engine.GaplessKeys:
+		return fmt.Sprintf("Only if it has returned no number since the data was saved, run: SELECT seqd.resume(%s, skip => 0);",
+			literal)
+	case endsHold && r.seq.KeyUse() == engine.CounterKeys:
+		call = "seqd.resume(%s, skip => 0, key_skip => K)"
 	case endsHold && hasKeys:
 		choice, call = n+", and "+k+",", "seqd.resume(%s, skip => N, key_skip => K)"
 	case endsHold:
@@ -107,10 +119,9 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 		}
 	}
 
-	_, name := schemaAndName(r.s.Database(), r.seq)
 	return fmt.Sprintf("To skip values instead, choose %s can have returned or skipped since the data was saved. "+
 		"Choose 0 if it was never used or is known to be far enough. Never skip gapless numbers. %sThen run: SELECT %s;",
-		choice, lostKeys, fmt.Sprintf(call, "'"+strings.ReplaceAll(name, "'", "''")+"'"))
+		choice, lostKeys, fmt.Sprintf(call, literal))
 }
 
 // doubts implements seqd.doubts. Like the suspension, the result is public.

@@ -70,6 +70,11 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 		}
 		r.keySkip = uint64(skip.Int())
 	}
+	if r.keySkip > 0 && seq.KeyUse() == engine.GaplessKeys {
+		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"cannot skip numbers of sequence \"%s\", because it has the option keys=gapless", seq.Name).
+			WithHint("Run seqd advance --resume, or insert the last number of every key into sequence_keys and call seqd.resume without a skip.")
+	}
 	if err := checkHasSecret(s, seq); err != nil {
 		return nil, err
 	}

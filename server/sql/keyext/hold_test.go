@@ -323,6 +323,29 @@ func TestResumingWithoutEvidenceFails(t *testing.T) {
 	}
 }
 
+// The data was saved before the first key. The ordinary counter says nothing, because no call can use it.
+func TestDeclaredKeysAreTheEvidence(t *testing.T) {
+	const (
+		create = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE g WITH (keys = gapless); CREATE SEQUENCE c WITH (keys = counters)"
+		noKeys = "none has been loaded since the restore"
+	)
+
+	c, _ := startHeld(t, create)
+	c.expect("SELECT seqd.advance('g', 2), seqd.advance('c', 2)", "")
+	c.expect("SELECT seqd.resume('g')", noKeys)
+	c.expect("SELECT seqd.resume('c')", noKeys)
+	c.expect("SELECT seqd.resume('g', skip => 1000)", "22023 cannot skip")
+	c.expect("SELECT seqd.resume_keys('g', skip => 1)", "22023 cannot skip")
+
+	c.expect("INSERT INTO sequence_keys VALUES ('g', 'k', 2); SELECT seqd.resume('g')", "")
+	c.expect("SELECT seqd.resume('c', skip => 0, key_skip => 10)", "[[t]]")
+	c.expect("SELECT nextval('g', 'k', 'r'), nextval('c', 'k')", "[[3 11]]")
+
+	c, _ = startHeld(t, create)
+	c.expect("SELECT seqd.resume('g', skip => 0), seqd.resume('c', skip => 0)", "[[t t]]")
+	c.expect("CREATE SEQUENCE migrated WITH (keys = gapless); SELECT seqd.resume('migrated')", "")
+}
+
 // The procedure that deletes request IDs loads keys too, which seqd.resume takes for evidence.
 func TestReloadingRestoredKeysFails(t *testing.T) {
 	const (
