@@ -492,7 +492,7 @@ func (t *Transport) serve(conn, raw net.Conn) {
 // logRefusal logs a refused connection, at most once an hour per host and reason. An unwanted node, such as one
 // left over after a recovery, may retry several times per second for days.
 func (t *Transport) logRefusal(from string, why error) {
-	if _, isReferral := referredTo(why); isReferral {
+	if _, isReferral := referredTo(why); isReferral || t.ctx.Err() != nil { // Close interrupts the handshakes.
 		return
 	}
 	if no := new(Refused); errors.As(why, &no) && no.early {

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"runtime"
 	"strings"
@@ -341,5 +342,25 @@ func TestRaftLayer(t *testing.T) {
 	b.Handle(StreamRPC, echo)
 	if _, err := a.Client(b.Addr(), StreamRPC).Call(soon(t), kindEcho, nil); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestCloseDuringHandshakeIsNoRefusal(t *testing.T) {
+	var log strings.Builder
+	tr := listen(t, node("a"), func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	silent, err := net.Dial("tcp", tr.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+
+	for ctx, begun := soon(t), false; !begun && ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		tr.mu.Lock()
+		begun = tr.handshakes > 0
+		tr.mu.Unlock()
+	}
+
+	if err := tr.Close(); err != nil || log.Len() > 0 {
+		t.Errorf("Close returned %v, and the log has %q", err, &log)
 	}
 }
