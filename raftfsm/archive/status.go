@@ -186,6 +186,8 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	err := probed.err
 	if w := a.writer.Load(); w != nil {
 		err = w.describe(status, s)
+	} else if err == nil && status.State == peer.ArchiveAttaching && !s.Copying() {
+		err = a.checkAttachDue()
 	}
 	if err == nil && status.Unavailable {
 		err = problem("the leader cannot write to the archive at %s", s.Target)
@@ -201,6 +203,15 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	}
 
 	return status
+}
+
+// checkAttachDue returns an error if a follower has waited too long for its cluster to begin attaching. A leader that
+// has no --archive would never report that.
+func (a *Archiver) checkAttachDue() error {
+	if a.NonVoter() || !a.Followed() || a.Now()-a.settings.since < attachWithin {
+		return nil
+	}
+	return problem("the cluster has not begun to attach to the archive").WithHint(votersAdvice)
 }
 
 // describe adds what only the leader knows to a status, and returns the leader's problem.

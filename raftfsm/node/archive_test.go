@@ -373,3 +373,24 @@ func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
 		})
 	}
 }
+
+// Nothing else shows that the cluster is unprotected, because the leader knows of no archive.
+func TestFollowerReportsLeaderWithoutArchive(t *testing.T) {
+	inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
+		x := archivedCluster{c.start(2), memstore.New("here")}
+		m := x.follower()
+		m.config.Archive.Store = x.store
+		x.restart(m)
+		x.handOverFrom(m)
+
+		time.Sleep(time.Minute)
+		if a := m.node.Load().ArchiveStatus(); a.Problem != "" {
+			t.Errorf("during a rolling restart: %+v", a)
+		}
+
+		time.Sleep(10 * time.Minute)
+		if a := m.node.Load().ArchiveStatus(); !strings.Contains(a.Remedy, "the same --archive") {
+			t.Errorf("afterward: %+v", a)
+		}
+	})
+}
