@@ -161,6 +161,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 			ExistingCluster: true,
 			Disturbed:       id.ClusterID == "" && n.startup.disturbed.Load(),
 			Nearby:          n.startup.nearby,
+			LacksJoin:       id.ClusterID == "" && n.startup.lacksJoin.Load(),
 		}, nil
 	}
 

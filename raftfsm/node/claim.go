@@ -91,6 +91,10 @@ func (n *Node) called(call peer.ForeignCall) {
 		return
 	}
 
+	if n.hasReplaced(call.From.ClusterID) {
+		call.Supersede()
+	}
+
 	isNew := n.isNew()
 	if !isNew && !n.hasQuorum(call) {
 		return

@@ -60,6 +60,7 @@
 //
 //	watchLeader         starts an early election                         election.exited
 //	detectRemoval       asks whether the node is still a member
+//	detectSuperseded    asks at the start whether a restore has followed
 //	announce            reports a new address, until it is recorded
 //	keepReady           keeps connections to the other members open
 //

@@ -137,6 +137,7 @@ func (e *emptyNode) facts(ctx context.Context) (founding.Facts, error) {
 	}
 	if r := n.startup.entered.Swap(nil); r != nil {
 		n.config.Join, n.config.NonVoter = []string{r.Addr}, r.NonVoter
+		n.startup.lacksJoin.Store(false)
 	}
 
 	f, err := n.survey(ctx, founding.Empty, n.config.Join)

@@ -41,6 +41,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 				return nil, err
 			}
 			n.startup.nearby = storage.NestedWith(c.DataDir)
+			n.startup.lacksJoin.Store(len(c.Join) == 0)
 		}
 		err = n.awaitCluster(ctx, vacancy)
 	}

@@ -84,8 +84,16 @@ func TestRecover(t *testing.T) {
 
 			closeNode(t, n)
 
-			// The old files that were moved aside still form a valid data directory.
-			again := openAt(t, filepath.Join(path, "before-"+f.Cluster))
+			// The old files that were moved aside can be recovered again, but start only on the operator's word.
+			old := filepath.Join(path, "before-"+f.Cluster)
+			_, err = storage.Open(old, storage.Config{})
+			wantError(t, err, "run: rm "+old+"/superseded")
+			s, err = recovery.OpenSurvivor(old)
+			must(t, err)
+			s.Close()
+
+			must(t, os.Remove(filepath.Join(old, "superseded")))
+			again := openAt(t, old)
 			if v := next(t, again.Sequence(id)); v <= last || v > last+1000 {
 				t.Errorf("nextval on the data from before the recovery returned %d, want a value without the skip", v)
 			}

@@ -1,6 +1,10 @@
 package peer
 
-import "net"
+import (
+	"errors"
+	"net"
+	"strings"
+)
 
 // ForeignCall describes an authenticated connection from a member of a cluster to which this node does not belong.
 type ForeignCall struct {
@@ -10,6 +14,20 @@ type ForeignCall struct {
 	// sends such a message. It is nil unless the connection is for Raft. If Leads is called, the other node sees a
 	// broken connection instead of a refusal.
 	Leads func() bool
+	// Supersede makes the refusal say that this node's cluster has replaced the caller's. See SupersededBy.
+	Supersede func()
+}
+
+// supersededText precedes the ID of the new cluster in such a refusal. The caller acts on it, so it must never change.
+const supersededText = "a restore or a recovery has replaced the caller's cluster by cluster "
+
+// SupersededBy returns the cluster that has replaced this node's, if that is why a connection was refused.
+func SupersededBy(err error) (cluster string, ok bool) {
+	refused, ok := errors.AsType[*Refused](err)
+	if !ok {
+		return "", false
+	}
+	return strings.CutPrefix(refused.Reason, supersededText)
 }
 
 // The first byte of a message of hashicorp/raft's network transport is its type.
@@ -24,14 +42,15 @@ func (t *Transport) HandleForeign(f func(ForeignCall)) { t.foreign.Store(&f) }
 
 // reportForeign passes a connection to the function of HandleForeign if it comes from a member of another cluster. It
 // reports whether that function has called ForeignCall.Leads, in which case the handshake must not be answered again.
-func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identity) (answered bool) {
+// It also returns the result of the handshake, which is err unless that function has changed the reason.
+func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identity, err error) (answered bool, _ error) {
 	report := t.foreign.Load()
 	fromOtherCluster := from.ClusterID != "" && from.ClusterID != own.ClusterID
 	if report == nil || !fromOtherCluster {
-		return false
+		return false, err
 	}
 
-	call := ForeignCall{From: from}
+	call := ForeignCall{From: from, Supersede: func() { err = &Refused{Reason: supersededText + own.ClusterID} }}
 	call.Host, _, _ = net.SplitHostPort(callerAddr(conn)) // The host is only for messages.
 
 	if s == StreamRaft {
@@ -56,5 +75,5 @@ func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identit
 	}
 
 	(*report)(call)
-	return answered
+	return answered, err
 }

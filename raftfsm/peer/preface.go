@@ -234,8 +234,9 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 		err = t.referral()
 	}
 	if err == nil {
+		var answered bool
 		h, err = t.admitted(s, own, from)
-		if t.reportForeign(conn, s, own, from) {
+		if answered, err = t.reportForeign(conn, s, own, from, err); answered {
 			return s, from, handlers{}, err // Raft connections from another cluster are never admitted.
 		}
 	}

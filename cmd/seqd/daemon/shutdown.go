@@ -118,8 +118,9 @@ func restartConfig(cfg *config.Serve, port *clusterPort, listen []string) *confi
 
 // whyBroken converts a fatal error of the node into the error that the process exits with.
 func whyBroken(err error) error {
-	if errors.Is(err, node.ErrRemoved) || errors.Is(err, node.ErrOldMember) {
-		return err // Neither is a failure of the Raft log.
+	if errors.Is(err, node.ErrRemoved) || errors.Is(err, node.ErrOldMember) ||
+		errors.Is(err, storage.ErrClusterSuperseded) {
+		return err // None is a failure of the Raft log.
 	}
 	return fmt.Errorf("stopping immediately because the Raft log failed: %w", err)
 }

@@ -202,6 +202,7 @@ func TestDecisions(t *testing.T) {
 	objects := func(f *Facts) {
 		f.Peers[0].Status.Archive = &peer.ArchiveStatus{Option: "postgres://archive", Problem: used.Message}
 	}
+	lacksJoin := func(f *Facts) { f.Peers[0].Status.LacksJoin = true }
 
 	for _, c := range []struct {
 		name   string
@@ -226,6 +227,8 @@ func TestDecisions(t *testing.T) {
 		{"initialized with that archive", [3]state{initialized},
 			func(f *Facts) { objects(f); f.Archive = "postgres://archive" }, Keep, ""},
 		{"data beside another's archive", [3]state{standalone}, objects, Keep, ""},
+		{"initialized beside a node without --join", [3]state{initialized}, lacksJoin, Wait, "has no --join"},
+		{"data beside a node without --join", [3]state{standalone}, lacksJoin, Keep, ""},
 		{"initialized beside a nested node", [3]state{initialized},
 			func(f *Facts) { f.Peers[0].Status.Nearby = "/data" }, Wait, "Correct that node's --data-dir"},
 		{"data beside a nested node", [3]state{standalone}, func(f *Facts) { f.Peers[0].Status.Nearby = "/data" }, Keep, ""},

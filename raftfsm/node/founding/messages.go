@@ -111,7 +111,7 @@ func (f Facts) cannotRejoin(s survey) Decision {
 }
 
 // objectionOf returns an error if a peer without a cluster knows of data that a new cluster would ignore. That includes
-// an archive which this node does not name.
+// an archive which this node does not name. A peer that would never join objects too.
 func (f Facts) objectionOf(p Peer) error {
 	if p.Status.Disturbed {
 		return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s has found files in its data directory", p.Addr).
@@ -122,12 +122,16 @@ func (f Facts) objectionOf(p Peer) error {
 			WithHint("Correct that node's --data-dir, and restart it.")
 	}
 
-	a := p.Status.Archive
-	if a == nil || a.Problem == "" || a.Option == f.Archive {
-		return nil
+	if a := p.Status.Archive; a != nil && a.Option != f.Archive && a.Problem != "" {
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s objects to a new cluster: %s", p.Addr, a.Problem).
+			WithHint("Give every node the same archive settings. That node's --archive names %s.", a.Option)
 	}
-	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s objects to a new cluster: %s", p.Addr, a.Problem).
-		WithHint("Give every node the same archive settings. That node's --archive names %s.", a.Option)
+	if p.Status.LacksJoin { // It would keep advising seqd init, and that would start a second cluster.
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s has no --join, so it would not join a cluster here", p.Addr).
+			WithHint("Restart that node with the same --join. If it is meant to be the first node, follow seqd health there.")
+	}
+
+	return nil
 }
 
 const isAlone = "this node is the only member of its cluster"

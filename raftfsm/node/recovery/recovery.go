@@ -83,6 +83,7 @@ func found(
 	others []skip.Replica,
 	plan skip.Plan,
 ) (storage.Seed, Founded) {
+	replaced := h.Cluster
 	h.Index++
 	h.Term = max(1, h.Term)
 	h.Cluster = id.Cluster
@@ -92,9 +93,10 @@ func found(
 	s.Hold(h.Index, id.Cluster)
 
 	return storage.Seed{
-		Header:  h,
-		Store:   s,
-		Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest},
+		Header:   h,
+		Store:    s,
+		Cluster:  &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest},
+		Replaces: replaced,
 	}, f
 }
 

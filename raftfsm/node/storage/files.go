@@ -38,6 +38,7 @@ const (
 	lostCommitFile = "commits-lost"
 	// overwrittenFile keeps a node from starting, because its log has been overwritten with an earlier copy.
 	overwrittenFile = "overwritten"
+	supersededFile  = "superseded" // See superseded.go.
 	// ChecklistFile lists the sequences and tables that the operator should check after a restore or a recovery. A
 	// node does not read its contents.
 	ChecklistFile = "checklist.tsv"
@@ -81,6 +82,7 @@ var raftFiles = []dataFile{
 	{name: lostCommitFile, optional: true},
 	{name: verdictFile, optional: true},
 	{name: overwrittenFile, optional: true},
+	{name: supersededFile, optional: true},
 	{name: originalFile, optional: true},
 	{name: lastRunFile, optional: true},
 	{name: lastBackupFile, optional: true},

@@ -88,6 +88,9 @@ func swapInRecovered(path, newCluster string) error {
 	if err := os.MkdirAll(old, 0o700); err != nil {
 		return err
 	}
+	if err := os.WriteFile(filepath.Join(old, supersededFile), []byte(newCluster+"\n"), 0o600); err != nil {
+		return err
+	}
 
 	// The identity file is moved away first and installed last, so it is absent during the whole swap. A node refuses
 	// to start without that file, and thus never runs on a mix of old and new files.

@@ -34,9 +34,9 @@ func TestInterruptedRecovery(t *testing.T) {
 		defer s.Close()
 		id := NewIdentity(s.Identity.Node)
 		seed := Seed{
-			codec.Header{Index: 600, Term: 2, Cluster: id.Cluster},
-			engine.NewStore(),
-			&codec.Cluster{Format: engine.NewestFormat},
+			Header:  codec.Header{Index: 600, Term: 2, Cluster: id.Cluster},
+			Store:   engine.NewStore(),
+			Cluster: &codec.Cluster{Format: engine.NewestFormat},
 		}
 		var b bytes.Buffer
 		must.OK(t, codec.WriteSnapshot(&b, seed.Header, seed.Store, seed.Cluster))

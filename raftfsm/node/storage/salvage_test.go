@@ -113,7 +113,7 @@ func wantRecovery(t *testing.T, dir string, last uint64, warning string) string 
 	id := NewIdentity("a")
 	h, store, cluster := fsm.State()
 	h.Cluster = id.Cluster
-	must.OK(t, s.Replace(id, Seed{h, store, cluster}))
+	must.OK(t, s.Replace(id, Seed{Header: h, Store: store, Cluster: cluster}))
 	s.Close()
 	_, err = start(t, dir, Config{})
 	must.OK(t, err)

@@ -13,9 +13,10 @@ import (
 
 // Seed is the state with which a new cluster starts.
 type Seed struct {
-	Header  codec.Header
-	Store   *engine.Store
-	Cluster *codec.Cluster
+	Header   codec.Header
+	Store    *engine.Store
+	Cluster  *codec.Cluster
+	Replaces string // See Identity.Replaces.
 }
 
 // Write stores the seed as a snapshot with the given members, in the empty stores of a new node, and sets the current
@@ -52,6 +53,7 @@ func newSeedLog(file seams.Log) *logStore {
 // markRestored records that the seed comes from a restore or a recovery.
 func (id *Identity) markRestored(seed Seed) {
 	id.Restored = true
+	id.Replaces = seed.Replaces
 	id.Held = seed.Store.Catalog().OnHold()
 }
 

@@ -269,9 +269,9 @@ func TestSyncsOfRecovery(t *testing.T) {
 			must.OK(t, err)
 			t.Cleanup(stopped.Close)
 			seed := Seed{
-				codec.Header{Index: 9, Term: 2, Cluster: "c"},
-				engine.NewStore(),
-				&codec.Cluster{Format: engine.NewestFormat},
+				Header:  codec.Header{Index: 9, Term: 2, Cluster: "c"},
+				Store:   engine.NewStore(),
+				Cluster: &codec.Cluster{Format: engine.NewestFormat},
 			}
 			return func() error {
 				return stopped.Replace(Identity{Format: plainVersion, Cluster: "c", Node: "a"}, seed)
