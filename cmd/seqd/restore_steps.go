@@ -79,7 +79,8 @@ func (o outcome) serverSteps() string {
 	case storage.AwaitsAnswers:
 		return text + "The server accepts no connections until the other nodes in --join have answered. Start them; seqd health shows the details.\n"
 	case storage.AwaitsDrop:
-		return fmt.Sprintf("The server accepts no connections until the old archive is gone. In %s, run once:\n"+
+		return fmt.Sprintf("The server accepts no connections until the old archive is gone. It may have later data than this file,\n"+
+			"which seqd backup --archive can save. Then, in %s, run once:\n"+
 			"  DROP TABLE seqd_archive;\n"+
 			"The nodes then create a new archive by themselves. Wait until seqd health no longer says \"unavailable\".\n",
 			o.serverArchive)
