@@ -66,6 +66,9 @@ type callers struct {
 	// ofEmpty describes the first caller while the node had no cluster, or is nil.
 	ofEmpty atomic.Pointer[string]
 
+	// replaced is identity.Replaces once the hold has ended, and nil until then. See superseded.go.
+	replaced atomic.Pointer[[]string]
+
 	yielded  chan struct{} // See Node.Yielded.
 	yielding sync.Once
 }
@@ -206,6 +209,10 @@ func (n *Node) loadClaim() {
 	claim := n.config.Claim
 	if proof := n.store.Dir.ReadLostCommit(); proof != "" {
 		claim.lost.CompareAndSwap(nil, &proof)
+	}
+
+	if n.store.Dir.HoldEnded() {
+		n.callers.replaced.Store(new(n.identity.Replaces))
 	}
 
 	restored := n.store.Dir.Restored()

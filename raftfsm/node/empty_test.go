@@ -423,3 +423,23 @@ func TestNodeWithTheWrongArchiveDoesNotCountAsEmpty(t *testing.T) {
 		}
 	})
 }
+
+// The other node would keep advising seqd init, and then serve a second cluster.
+func TestNewClusterWaitsForNodeWithoutJoin(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a, b := x.add(), x.add()
+		x.sameFlags()
+		join := b.config.Join
+		b.config.Join = nil
+		a.init()
+
+		var waiting sync.WaitGroup
+		waiting.Go(func() { x.wantWaiting("is empty", b) })
+		x.wantWaiting("the node at "+b.addr+" has no --join", a)
+		waiting.Wait()
+
+		b.config.Join = join
+		x.openAll(a, b)()
+		x.voters(2)
+	})
+}

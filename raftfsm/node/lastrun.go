@@ -64,6 +64,7 @@ func (n *Node) warnOfHold() bool {
 // logEndOfHold waits until the hold has ended, and logs that. It returns early if the node shuts down.
 func (n *Node) logEndOfHold() {
 	if n.poll(context.Background(), func() bool { return !n.Catalog().OnHold() }) {
+		n.noteEndOfHold()
 		n.config.Logger.Info(hold.EndedMessage)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -258,7 +259,7 @@ func TestDataDirIsCreated(t *testing.T) {
 
 	n = open(t, c)
 	id.Format = n.identity.Format // The first appends have raised it.
-	if n.identity != id {
+	if !reflect.DeepEqual(n.identity, id) {
 		t.Errorf("identity %+v became %+v", id, n.identity)
 	}
 }

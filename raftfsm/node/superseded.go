@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -14,9 +15,21 @@ import (
 // The new cluster says so only after its hold. Until then, the restore may be the mistake, and the new cluster yields to
 // an old one that serves (see claim.go). The start does not wait for the answers, which normally precede an election.
 
-// hasReplaced reports whether this node continues the given cluster, and its hold has ended.
+// noteEndOfHold is called when the node has found that its cluster has no hold. It records that, because after a
+// restart the old nodes can ask before this one has read its log.
+func (n *Node) noteEndOfHold() {
+	if len(n.identity.Replaces) == 0 || n.callers.replaced.Swap(new(n.identity.Replaces)) != nil {
+		return
+	}
+	if err := n.store.WriteHoldEnded(); err != nil {
+		n.config.Logger.Debug("could not record the end of the hold", "error", err) // The next start tries again.
+	}
+}
+
+// hasReplaced reports whether this node continues the given cluster, its hold has ended, and it has not yielded.
 func (n *Node) hasReplaced(cluster string) bool {
-	return n.CaughtUp() && n.identity.Replaces == cluster && !n.Catalog().OnHold()
+	replaced := n.callers.replaced.Load()
+	return replaced != nil && slices.Contains(*replaced, cluster) && n.config.Claim.caller() == ""
 }
 
 // detectSuperseded calls Config.Fatal if another cluster has replaced this node's. It asks until the node has caught up

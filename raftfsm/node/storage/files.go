@@ -39,6 +39,7 @@ const (
 	// overwrittenFile keeps a node from starting, because its log has been overwritten with an earlier copy.
 	overwrittenFile = "overwritten"
 	supersededFile  = "superseded" // See superseded.go.
+	holdEndedFile   = "hold-ended" // Likewise.
 	// ChecklistFile lists the sequences and tables that the operator should check after a restore or a recovery. A
 	// node does not read its contents.
 	ChecklistFile = "checklist.tsv"
@@ -83,6 +84,7 @@ var raftFiles = []dataFile{
 	{name: verdictFile, optional: true},
 	{name: overwrittenFile, optional: true},
 	{name: supersededFile, optional: true},
+	{name: holdEndedFile, optional: true},
 	{name: originalFile, optional: true},
 	{name: lastRunFile, optional: true},
 	{name: lastBackupFile, optional: true},

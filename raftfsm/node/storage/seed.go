@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -16,7 +17,7 @@ type Seed struct {
 	Header   codec.Header
 	Store    *engine.Store
 	Cluster  *codec.Cluster
-	Replaces string // See Identity.Replaces.
+	Replaces string // The cluster that the state comes from, or "".
 }
 
 // Write stores the seed as a snapshot with the given members, in the empty stores of a new node, and sets the current
@@ -53,7 +54,7 @@ func newSeedLog(file seams.Log) *logStore {
 // markRestored records that the seed comes from a restore or a recovery.
 func (id *Identity) markRestored(seed Seed) {
 	id.Restored = true
-	id.Replaces = seed.Replaces
+	id.Replaces = append(slices.Clip(id.Replaces), seed.Replaces)
 	id.Held = seed.Store.Catalog().OnHold()
 }
 

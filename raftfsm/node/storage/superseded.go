@@ -11,12 +11,21 @@ import (
 // must never serve again, so seqd puts supersededFile in any of its directories that it meets. A recovery can still
 // read such a directory.
 
+// WriteHoldEnded records that the hold of the restore or the recovery that created the directory has ended.
+func (s *Store) WriteHoldEnded() error { return s.writeNote(holdEndedFile, "") }
+
+// HoldEnded reports whether WriteHoldEnded has been called.
+func (d *Dir) HoldEnded() bool { return d.has(holdEndedFile) }
+
 // ErrClusterSuperseded is wrapped in the error for a directory that has supersededFile.
 var ErrClusterSuperseded = errors.New("a restore or a recovery has replaced this node's cluster")
 
 // WriteSuperseded records that the given cluster has replaced the node's. The result is never nil, and explains why the
 // node must not run.
 func (s *Store) WriteSuperseded(by string) error {
+	if s.Dir == nil {
+		return ErrClusterSuperseded
+	}
 	return errors.Join(s.Dir.errSuperseded(), s.writeNote(supersededFile, by))
 }
 
@@ -25,7 +34,7 @@ func (d *Dir) errSuperseded() error {
 	dir := Absolute(d.path)
 	return fmt.Errorf("%w, so data directory %s lacks the IDs that the new cluster has returned.\n"+
 		"To join the new cluster, move this directory aside, and start the server with --join. "+
-		"To repeat a recovery, run seqd cluster recover on it.\n"+
-		"Only if the new cluster has never returned an ID, stop all of its nodes, move their data directories aside, and run: rm %s",
+		"To repeat a recovery, stop the new cluster, and run seqd cluster recover on this directory.\n"+
+		"Only if the new cluster has never returned an ID, and none of its nodes will run again, run: rm %s",
 		ErrClusterSuperseded, dir, phrase.ShellPath(dir+"/"+supersededFile))
 }
