@@ -113,6 +113,9 @@ func (s *Set) Bytes() int64 { return s.Usage().Bytes }
 // Suspended reports whether allocations must be rejected, because recent log entries may have been lost.
 func (s *Set) Suspended() bool { return s != nil && s.suspended }
 
+// InUse reports whether there are keys, and they are not suspended.
+func (s *Set) InUse() bool { return s.Len() > 0 && !s.Suspended() }
+
 // Stale reports whether the keys come from a restore, and none has been loaded since. It implies Suspended.
 func (s *Set) Stale() bool { return s.Len() > 0 && s.stale }
 

@@ -151,7 +151,7 @@ func awaitsLoad(s *engine.Store, db *engine.Database, seq *engine.Sequence, at s
 	if at.IsCalled || u == (engine.Unpositioned{}) {
 		return false
 	}
-	return u.Suspended || s.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}).Len() == 0
+	return u.Suspended || !s.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}).InUse()
 }
 
 // contents collects the newest snapshot and the entries after it. Nothing is applied until all records have been read,

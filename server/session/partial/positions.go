@@ -83,7 +83,7 @@ func (p Progress) apply(ctx context.Context, b Backend, tx *engine.Tx) (suspende
 			return false
 		}
 		set, err := b.Counters(ctx, id(seq))
-		return err == nil && inUse(set)
+		return err == nil && set.InUse()
 	}
 
 	var waiting []*engine.Sequence

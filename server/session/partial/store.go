@@ -152,7 +152,7 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, keysAhead map[en
 			if db.MarkedCause(seq) == "" {
 				_ = tx.SetMarkedCause(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
 			}
-		case err == nil && inUse(set) && !keysAhead[oid]:
+		case err == nil && set.InUse() && !keysAhead[oid]:
 			continue
 		case err != nil || !current || !set.Suspended():
 			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
@@ -166,6 +166,3 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, keysAhead map[en
 	}
 	return suspends
 }
-
-// inUse reports whether a sequence has keys that are not suspended.
-func inUse(set *counters.Set) bool { return set.Len() > 0 && !set.Suspended() }

@@ -79,6 +79,17 @@ func TestFailedLoadSuspendsSequences(t *testing.T) {
 		SELECT nextval('after'), nextval('t_id_seq') => 1|1`)
 }
 
+func TestFailedLoadOfDeclaredKeys(t *testing.T) {
+	runScript(t, header+`CREATE EXTENSION seqd_keys
+		CREATE SEQUENCE g WITH (keys = gapless)
+		`+unsupported+`SELECT 1`+
+		client+`SELECT seqd.advance('g', 2)
+		SELECT seqd.resume('g') => 55000
+		INSERT INTO sequence_keys VALUES ('g', 'k', 2)
+		SELECT seqd.resume('g') => t
+		SELECT nextval('g', 'k', 'r') => 3`)
+}
+
 // TestLoadInSeveralSessions covers the data of a schema that an earlier session has loaded.
 func TestLoadInSeveralSessions(t *testing.T) {
 	const failingRows = "COPY t FROM stdin <= x => 22P02\n"

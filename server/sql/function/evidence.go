@@ -53,22 +53,27 @@ func (r *resumption) checkEvidence() error {
 	}
 	changesKeys := func(c engine.ChangeKeys) bool { return c.Sequence == r.seq.OID }
 
+	// The option keys makes the ordinary counter unusable, so keys may be missing wherever the position is.
+	usesOnlyKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew()
+	notLoaded := missing.Position == engine.PositionNotLoaded
+	awaitsKeys := missing.Keys == engine.KeysNotLoaded || (notLoaded && usesOnlyKeys && endsHold)
+
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":
 		return reject("cannot resume sequence \"%s\" without a skip",
 			"seqd advance has found that its IDs may repeat, or has not finished.",
 			"Fix what seqd advance has reported, and run seqd advance --resume again.")
-	case missing.Keys == engine.KeysNotLoaded && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
+	case awaitsKeys && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
 		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
 			"Every key would start again at START, and repeat the values that the source has returned.",
 			"Insert the keys into sequence_keys, and try again.")
-	case missing.Position == engine.PositionNotLoaded && endsHold && r.isAtStart():
+	case notLoaded && !usesOnlyKeys && endsHold && r.isAtStart():
 		return reject("cannot resume sequence \"%s\", because it has not been advanced since its load",
 			"If its IDs are in use anywhere, it could return them again.",
 			"Pass the IDs in use to seqd.advance or seqd.advance_shuffled, commit, and try again.")
 	case missing.Cause() != engine.Held && missing.Cause() != engine.LostAllocations:
 	case tx.ResumesKeys(r.seq.OID) && hasKeys, len(tx.LoadedKeys(r.seq)) > 0:
-	case keys.Stale(), !hasKeys && r.seq.KeyUse() != engine.AnyCalls && !r.isNew():
+	case keys.Stale(), missing.Position == engine.Held && usesOnlyKeys && !hasKeys:
 		return reject("cannot resume the keys of sequence \"%s\", because none has been loaded since the restore",
 			"Each key would continue from the restored data, and repeat any values that were returned later.",
 			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and try again.")
@@ -106,7 +111,7 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 	var lostKeys string
 	switch {
 	case r.seq.KeyUse() == engine.GaplessKeys:
-		return fmt.Sprintf("Only if it has returned no number since the data was saved, run: SELECT seqd.resume(%s, skip => 0);",
+		return fmt.Sprintf("Only if sequence_keys lacks no number that it has ever returned, run: SELECT seqd.resume(%s, skip => 0);",
 			literal)
 	case endsHold && r.seq.KeyUse() == engine.CounterKeys:
 		call = "seqd.resume(%s, skip => 0, key_skip => K)"
