@@ -12,8 +12,9 @@ import (
 // a leader, and repeat what the new cluster has returned. A starting node therefore asks the addresses of its members,
 // and exits if the cluster that has replaced its own answers there.
 //
-// The new cluster says so only after its hold. Until then, the restore may be the mistake, and the new cluster yields to
-// an old one that serves (see claim.go). The start does not wait for the answers, which normally precede an election.
+// The new cluster says so only after its hold. Until then, the restore may be the mistake, and the new cluster yields
+// to an old one that serves (see claim.go). The start does not wait for the answers, which normally arrive before an
+// election.
 
 // noteEndOfHold is called when the node has found that its cluster has no hold. It records that, because after a
 // restart the old nodes can ask before this one has read its log.

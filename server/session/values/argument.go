@@ -106,8 +106,8 @@ func (a *Argument) rangeSize(seq *engine.Sequence, r *reading, to sequence.State
 }
 
 // spareSize returns the size of the spare range to ask for, given the result of rangeSize and the number of values that
-// the sequence has left. A jump to a constant would only waste that range. Unless the sequence can afford that, a second
-// attempt must first confirm the size.
+// the sequence has left. A jump to a constant would only waste that range. Unless the sequence can afford that, a
+// second attempt must first confirm the size.
 func (a *Argument) spareSize(n, left uint64) uint64 {
 	if n <= min(smallBlock, left/engine.ReserveDivisor) || n == a.size {
 		return n
