@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -290,7 +291,7 @@ func TestEmptyLogIsValidOnlyWhileJoining(t *testing.T) {
 
 	s, err := Open(dir, Config{})
 	must.OK(t, err)
-	if s.Identity != id || !s.Joining || !s.Existed {
+	if !reflect.DeepEqual(s.Identity, id) || !s.Joining || !s.Existed {
 		t.Errorf("reopened as %+v", s)
 	}
 
