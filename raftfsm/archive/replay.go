@@ -145,7 +145,8 @@ func replay(ctx context.Context, store Store, at Place, tip header) (*State, err
 }
 
 // awaitsLoad reports whether a failed or running load of a dump has yet to set a sequence's position. Such a sequence
-// does not serve after a restore (see package partial in server/session), unless a skip has made it look positioned.
+// must not skip the margin, because seqd would then assume that the load had reached it. Without a skip, it is
+// suspended after the restore (see engine.Unpositioned).
 func awaitsLoad(s *engine.Store, db *engine.Database, seq *engine.Sequence, at sequence.State) bool {
 	u, _ := db.Unpositioned(seq.OID)
 	if at.IsCalled || u == (engine.Unpositioned{}) {

@@ -61,7 +61,7 @@ func (n *Node) warnOfHold() bool {
 	return held
 }
 
-// logEndOfHold waits until the hold has ended, and logs that. It returns early if the node shuts down.
+// logEndOfHold waits until the hold has ended, and records and logs that. It returns early if the node shuts down.
 func (n *Node) logEndOfHold() {
 	if n.poll(context.Background(), func() bool { return !n.Catalog().OnHold() }) {
 		n.noteEndOfHold()

@@ -53,7 +53,7 @@ func (r *resumption) checkEvidence() error {
 	}
 	changesKeys := func(c engine.ChangeKeys) bool { return c.Sequence == r.seq.OID }
 
-	// The option keys makes the ordinary counter unusable, so keys may be missing wherever the position is.
+	// The option keys makes the ordinary counter unusable, so advancing that counter is no evidence.
 	usesOnlyKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew()
 	notLoaded := missing.Position == engine.PositionNotLoaded
 	awaitsKeys := missing.Keys == engine.KeysNotLoaded || (notLoaded && usesOnlyKeys && endsHold)
