@@ -66,7 +66,7 @@ type callers struct {
 	// ofEmpty describes the first caller while the node had no cluster, or is nil.
 	ofEmpty atomic.Pointer[string]
 
-	// replaced is identity.Replaces once the hold has ended, and nil until then. See superseded.go.
+	// replaced is a copy of storage.Dir.Superseded, or nil while the node has no data. See superseded.go.
 	replaced atomic.Pointer[[]string]
 
 	yielded  chan struct{} // See Node.Yielded.
@@ -211,9 +211,7 @@ func (n *Node) loadClaim() {
 		claim.lost.CompareAndSwap(nil, &proof)
 	}
 
-	if n.store.Dir.HoldEnded() {
-		n.callers.replaced.Store(new(n.identity.Replaces))
-	}
+	n.callers.replaced.Store(new(n.store.Dir.Superseded()))
 
 	restored := n.store.Dir.Restored()
 	by, _ := n.store.Dir.ReadClaim()

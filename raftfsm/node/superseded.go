@@ -19,15 +19,17 @@ import (
 // noteEndOfHold is called when the node has found that its cluster has no hold. It records that, because after a
 // restart the old nodes can ask before this one has read its log.
 func (n *Node) noteEndOfHold() {
-	if len(n.identity.Replaces) == 0 || n.callers.replaced.Swap(new(n.identity.Replaces)) != nil {
+	if len(n.identity.Replaces) == 0 || n.store.Dir.HoldEnded() {
 		return
 	}
+
+	n.callers.replaced.Store(new(slices.Concat(n.identity.Superseded, n.identity.Replaces)))
 	if err := n.store.WriteHoldEnded(); err != nil {
 		n.config.Logger.Debug("could not record the end of the hold", "error", err) // The next start tries again.
 	}
 }
 
-// hasReplaced reports whether this node continues the given cluster, its hold has ended, and it has not yielded.
+// hasReplaced reports whether this node has superseded the given cluster, and has not yielded.
 func (n *Node) hasReplaced(cluster string) bool {
 	replaced := n.callers.replaced.Load()
 	return replaced != nil && slices.Contains(*replaced, cluster) && n.config.Claim.caller() == ""

@@ -22,6 +22,31 @@ func (m *testNode) recoverAndResume() {
 	time.Sleep(catchUpPollMax * 2)
 }
 
+// A recovery that is repeated during its hold still concerns the first cluster, but only after its own hold.
+func TestRepeatedRecovery(t *testing.T) {
+	for _, resumed := range []bool{false, true} {
+		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+			recovered := x.start(3).nodes[0]
+			first := recovered.node.Load().identity.Cluster
+			for _, m := range x.nodes {
+				m.stop(false)
+			}
+
+			recoverDataDir(t, recovered.config.DataDir)
+			if resumed {
+				recovered.recoverAndResume()
+			} else {
+				recoverDataDir(t, recovered.config.DataDir)
+				recovered.start()
+			}
+
+			if got := recovered.node.Load().hasReplaced(first); got != resumed {
+				t.Errorf("hold ended: %t; first cluster superseded: %t", resumed, got)
+			}
+		})
+	}
+}
+
 // Two lost nodes of three come back. TestRecoveredNodeYieldsToQuorum has them come back during the hold.
 func TestLostNodesDoNotServeAfterRecovery(t *testing.T) {
 	for name, meanwhile := range map[string]func(recovered *testNode) (started func()){
@@ -35,6 +60,12 @@ func TestLostNodesDoNotServeAfterRecovery(t *testing.T) {
 		"a second recovery": func(m *testNode) func() {
 			m.stop(true)
 			m.recoverAndResume()
+			return func() {}
+		},
+		"a second recovery that is still on hold": func(m *testNode) func() {
+			m.stop(true)
+			recoverDataDir(m.cluster.t, m.config.DataDir)
+			m.start()
 			return func() {}
 		},
 	} {

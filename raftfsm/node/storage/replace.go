@@ -18,7 +18,10 @@ var rename = os.Rename
 
 // Replace makes the node the only member of a new cluster, which has the given identity and state.
 func (s *Stopped) Replace(id Identity, seed Seed) error {
-	id.Replaces = s.Identity.Replaces
+	id.Superseded = s.dir.Superseded()
+	if !s.dir.HoldEnded() {
+		id.Replaces = s.Identity.Replaces
+	}
 	id.markRestored(seed)
 	inner := &Dir{path: s.dir.file(recoveredDir), identity: id, fresh: true}
 	if err := os.RemoveAll(inner.path); err != nil {

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seqd/protocol/phrase"
 )
@@ -16,6 +17,17 @@ func (s *Store) WriteHoldEnded() error { return s.writeNote(holdEndedFile, "") }
 
 // HoldEnded reports whether WriteHoldEnded has been called.
 func (d *Dir) HoldEnded() bool { return d.has(holdEndedFile) }
+
+// Superseded returns the clusters that must never serve again, because this node may have returned later IDs.
+func (d *Dir) Superseded() []string {
+	switch {
+	case d == nil:
+		return nil
+	case d.HoldEnded():
+		return slices.Concat(d.identity.Superseded, d.identity.Replaces)
+	}
+	return d.identity.Superseded
+}
 
 // ErrClusterSuperseded is wrapped in the error for a directory that has supersededFile.
 var ErrClusterSuperseded = errors.New("a restore or a recovery has replaced this node's cluster")
