@@ -1,6 +1,11 @@
 package dumprules_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"seqd/server/sql/dumprules"
+)
 
 const (
 	// header is the beginning of pg_dump's output, as psql sends it, in a session that skips nothing.
@@ -79,15 +84,38 @@ func TestFailedLoadSuspendsSequences(t *testing.T) {
 		SELECT nextval('after'), nextval('t_id_seq') => 1|1`)
 }
 
+// TestFailedLoadOfDeclaredKeys checks that only the operator's keys let a sequence with the option keys resume.
 func TestFailedLoadOfDeclaredKeys(t *testing.T) {
-	runScript(t, header+`CREATE EXTENSION seqd_keys
-		CREATE SEQUENCE g WITH (keys = gapless)
-		`+unsupported+`SELECT 1`+
-		client+`SELECT seqd.advance('g', 2)
-		SELECT seqd.resume('g') => 55000
-		INSERT INTO sequence_keys VALUES ('g', 'k', 2)
-		SELECT seqd.resume('g') => t
-		SELECT nextval('g', 'k', 'r') => 3`)
+	const (
+		create      = "CREATE EXTENSION seqd_keys\nCREATE SEQUENCE g WITH (keys = gapless)\n"
+		oneKey      = "INSERT INTO sequence_keys VALUES ('g', 'a', 5)\n"
+		failingKeys = "COPY sequence_keys FROM stdin <= x => 42P01\n"
+		position    = "SELECT pg_catalog.setval('g', 1, false)\n"
+	)
+
+	for name, load := range map[string]string{
+		"before the keys":           header + create + unsupported,
+		"after some keys":           header + create + oneKey + unsupported,
+		"in the keys":               header + create + failingKeys,
+		"in the keys, data only":    create + header + failingKeys,
+		"without the table of keys": create + header + position,
+	} {
+		t.Run(name, func(t *testing.T) {
+			runScript(t, load+"SELECT 1"+client+`SELECT seqd.advance('g', 2)
+				SELECT seqd.resume('g') => 55000
+				BEGIN
+				INSERT INTO sequence_keys VALUES ('g', 'k', 2)
+				SELECT seqd.resume('g') => t
+				COMMIT
+				SELECT nextval('g', 'k', 'r') => 3`)
+		})
+	}
+
+	runScript(t, header+create+failingKeys+client+"SELECT seqd.resume_keys('g'), seqd.resume('g') => 55000")
+
+	// The hint after a failed load must work for a sequence that has never had keys.
+	_, resumeKeys, _ := strings.Cut(dumprules.ReloadKeysHint, "run: ")
+	runScript(t, create+header+failingKeys+client+resumeKeys+" => t\nSELECT nextval('g', 'k', 'r') => 1")
 }
 
 // TestLoadInSeveralSessions covers the data of a schema that an earlier session has loaded.

@@ -53,27 +53,33 @@ func (r *resumption) checkEvidence() error {
 	}
 	changesKeys := func(c engine.ChangeKeys) bool { return c.Sequence == r.seq.OID }
 
-	// The option keys makes the ordinary counter unusable, so advancing that counter is no evidence.
-	usesOnlyKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew()
+	loadsKeys := len(tx.LoadedKeys(r.seq)) > 0
 	notLoaded := missing.Position == engine.PositionNotLoaded
-	awaitsKeys := missing.Keys == engine.KeysNotLoaded || (notLoaded && usesOnlyKeys && endsHold)
+
+	// The option keys makes the ordinary counter unusable, so only keys are evidence. A failed load may have left some.
+	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !r.onlyKeys
 
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":
 		return reject("cannot resume sequence \"%s\" without a skip",
 			"seqd advance has found that its IDs may repeat, or has not finished.",
 			"Fix what seqd advance has reported, and run seqd advance --resume again.")
-	case awaitsKeys && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
+	case needsKeys && loadsKeys:
+	case needsKeys && (!hasKeys || notLoaded):
+		return reject("cannot resume sequence \"%s\", because its keys have not been loaded",
+			"A missing key would start again at START, and repeat the values that it has returned.",
+			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and try again in the same transaction.")
+	case missing.Keys == engine.KeysNotLoaded && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
 		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
 			"Every key would start again at START, and repeat the values that the source has returned.",
 			"Insert the keys into sequence_keys, and try again.")
-	case notLoaded && !usesOnlyKeys && endsHold && r.isAtStart():
+	case notLoaded && endsHold && r.isAtStart():
 		return reject("cannot resume sequence \"%s\", because it has not been advanced since its load",
 			"If its IDs are in use anywhere, it could return them again.",
 			"Pass the IDs in use to seqd.advance or seqd.advance_shuffled, commit, and try again.")
 	case missing.Cause() != engine.Held && missing.Cause() != engine.LostAllocations:
-	case tx.ResumesKeys(r.seq.OID) && hasKeys, len(tx.LoadedKeys(r.seq)) > 0:
-	case keys.Stale(), missing.Position == engine.Held && usesOnlyKeys && !hasKeys:
+	case tx.ResumesKeys(r.seq.OID) && hasKeys, loadsKeys:
+	case keys.Stale():
 		return reject("cannot resume the keys of sequence \"%s\", because none has been loaded since the restore",
 			"Each key would continue from the restored data, and repeat any values that were returned later.",
 			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and try again.")

@@ -327,13 +327,14 @@ func TestResumingWithoutEvidenceFails(t *testing.T) {
 func TestDeclaredKeysAreTheEvidence(t *testing.T) {
 	const (
 		create = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE g WITH (keys = gapless); CREATE SEQUENCE c WITH (keys = counters)"
-		noKeys = "none has been loaded since the restore"
+		noKeys = "its keys have not been loaded"
 	)
 
 	c, _ := startHeld(t, create)
 	c.expect("SELECT seqd.advance('g', 2), seqd.advance('c', 2)", "")
 	c.expect("SELECT seqd.resume('g')", noKeys)
 	c.expect("SELECT seqd.resume('c')", noKeys)
+	c.expect("SELECT seqd.resume_keys('c'), seqd.resume('c')", noKeys)
 	c.expect("SELECT seqd.resume('g', skip => 1000)", "22023 cannot skip")
 	c.expect("SELECT seqd.resume_keys('g', skip => 1)", "22023 cannot skip")
 
