@@ -1,10 +1,6 @@
 package peer
 
-import (
-	"errors"
-	"net"
-	"strings"
-)
+import "net"
 
 // ForeignCall describes an authenticated connection from a member of a cluster to which this node does not belong.
 type ForeignCall struct {
@@ -22,13 +18,7 @@ type ForeignCall struct {
 const supersededText = "a restore or a recovery has replaced the caller's cluster by cluster "
 
 // SupersededBy returns the cluster that has replaced this node's, if that is why a connection was refused.
-func SupersededBy(err error) (cluster string, ok bool) {
-	refused, ok := errors.AsType[*Refused](err)
-	if !ok {
-		return "", false
-	}
-	return strings.CutPrefix(refused.Reason, supersededText)
-}
+func SupersededBy(err error) (cluster string, ok bool) { return cutRefusal(err, supersededText) }
 
 // The first byte of a message of hashicorp/raft's network transport is its type.
 const (

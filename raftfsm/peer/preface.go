@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -42,6 +43,15 @@ type Refused struct {
 }
 
 func (r *Refused) Error() string { return "refused: " + r.Reason }
+
+// cutRefusal returns the rest of the reason if err is a refusal whose reason begins with prefix.
+func cutRefusal(err error, prefix string) (rest string, ok bool) {
+	refused, ok := errors.AsType[*Refused](err)
+	if !ok {
+		return "", false
+	}
+	return strings.CutPrefix(refused.Reason, prefix)
+}
 
 func refusef(format string, args ...any) *Refused {
 	return &Refused{Reason: fmt.Sprintf(format, args...)}
