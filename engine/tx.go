@@ -193,9 +193,8 @@ func (t *Tx) Commit() *Commit {
 	return c
 }
 
-// setPosition copies the position that the transaction sees for a sequence into the write w. It sets w.Position
-// regardless of w.Move, because older Raft log formats require that field. codec.Fit later removes the fields that
-// the cluster's log format does not need.
+// setPosition copies the position that the transaction sees for a sequence into the write w. codec.Fit later
+// removes the fields that the Raft log does not store.
 func (w *PutSequence) setPosition(p *PrivatePosition) {
 	state := p.State
 	w.Position = &state

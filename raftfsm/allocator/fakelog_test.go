@@ -249,6 +249,19 @@ func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	return b.First
 }
 
+// setVal sets a position as package forward does, which waits for the lock whenever TrySetVal is blocked.
+func setVal(ctx context.Context, s *Sequence, owner uint64, to sequence.State) (uint64, error) {
+	for {
+		epoch, err := s.TrySetVal(ctx, owner, &engine.SetVal{ID: s.id, State: to}, s.a.propose)
+		if err != ErrBlocked {
+			return epoch, err
+		}
+		if err := s.a.AwaitUnlock(ctx, owner, s.id); err != nil {
+			return 0, err
+		}
+	}
+}
+
 func exact(t testing.TB, s *Sequence) sequence.State {
 	t.Helper()
 	p, err := s.Position(bounded(t))

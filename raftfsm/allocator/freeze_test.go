@@ -93,11 +93,7 @@ var requests = map[string]func(context.Context, *fakeLog, *Sequence) bool{
 		_, err := s.Turn(ctx, 2, engine.TurnNext, MaxTurn)
 		return err == nil
 	},
-	"setval": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
-		_, err := s.SetVal(ctx, 2, sequence.State{LastValue: 500})
-		return err == nil
-	},
-	"forwarded setval": func(ctx context.Context, l *fakeLog, s *Sequence) bool {
+	"setval": func(ctx context.Context, l *fakeLog, s *Sequence) bool {
 		_, err := s.TrySetVal(ctx, 2, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 500}}, l.propose)
 		return err == nil
 	},

@@ -87,7 +87,7 @@ func TestLapsedLease(t *testing.T) {
 	if got := value(t, s, 1); got != 51 {
 		t.Errorf("value %d after the lease came back", got)
 	}
-	if _, err := s.SetVal(bounded(t), 1, sequence.State{LastValue: 9223372036854775806, IsCalled: true}); err != nil {
+	if _, err := setVal(bounded(t), s, 1, sequence.State{LastValue: 9223372036854775806, IsCalled: true}); err != nil {
 		t.Fatal(err)
 	}
 

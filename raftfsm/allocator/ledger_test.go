@@ -238,7 +238,7 @@ func legalStep(t *testing.T, l *fakeLog, s *Sequence, step int) *Sequence {
 			def.Params.Increment = -max(def.Params.Increment, -math.MaxInt64)
 		})
 	case step%7 == 6 && err == nil:
-		_, err := s.SetVal(ctx, 1, sequence.State{LastValue: first.First, IsCalled: step%2 == 0})
+		_, err := setVal(ctx, s, 1, sequence.State{LastValue: first.First, IsCalled: step%2 == 0})
 		if err != nil {
 			t.Fatal(err)
 		}

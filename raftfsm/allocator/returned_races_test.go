@@ -46,7 +46,7 @@ func TestNewEpochForgetsReturnedBlocks(t *testing.T) {
 	_ = ahead()
 	s.Return(waiting)
 
-	if _, err := s.SetVal(bounded(t), 1, sequence.State{LastValue: waiting.Block.Last, IsCalled: true}); err != nil {
+	if _, err := setVal(bounded(t), s, 1, sequence.State{LastValue: waiting.Block.Last, IsCalled: true}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -112,7 +112,7 @@ func TestShortSessionReservesLikePostgres(t *testing.T) {
 			s := l.create("s", nil)
 			callFor(t, l, s, 20, 5*time.Second)
 			// The earlier use no longer counts.
-			_, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1})
+			_, err := setVal(context.Background(), s, 1, sequence.State{LastValue: 1})
 			must.OK(t, err)
 			// No statement straddles two slots.
 			time.Sleep(time.Until(time.Now().Truncate(activitySlot).Add(activitySlot)))

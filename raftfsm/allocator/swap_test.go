@@ -227,7 +227,7 @@ func TestWaitingSwap(t *testing.T) {
 
 	t.Run("setval", func(t *testing.T) {
 		afterFirstValue(t, func(t *testing.T, l *fakeLog, s *Sequence) {
-			go func() { _, _ = s.SetVal(bounded(t), 2, calledAt(50)) }()
+			go func() { _, _ = setVal(bounded(t), s, 2, calledAt(50)) }()
 			synctest.Wait()
 
 			r, err := start(bounded(t), t, s)()

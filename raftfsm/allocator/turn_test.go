@@ -89,7 +89,7 @@ func TestTurnActions(t *testing.T) {
 
 func TestOthersWaitForTurn(t *testing.T) {
 	for name, request := range requests {
-		if name == "forwarded setval" { // TrySetVal never waits.
+		if name == "setval" { // TrySetVal never waits.
 			continue
 		}
 

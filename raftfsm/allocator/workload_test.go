@@ -315,7 +315,7 @@ func step(random *rand.Rand, l *fakeLog, audits []*auditor, a *auditor, owner ui
 	case n < 2:
 		a.setsBegun.Add(1)
 		defer a.setsEnded.Add(1)
-		_, err := a.s.SetVal(ctx, owner, sequence.State{
+		_, err := setVal(ctx, a.s, owner, sequence.State{
 			LastValue: int64(1 + random.IntN(1000)),
 			IsCalled:  random.IntN(2) == 0,
 		})

@@ -41,7 +41,8 @@ func TestChangesFailAndRecover(t *testing.T) {
 
 		s.link.Down.Store(true)
 		began := time.Now()
-		_, err := s.Sequence(plain).SetVal(t.Context(), 1, sequence.State{LastValue: 5000})
+		set := &engine.SetVal{ID: plain, State: sequence.State{LastValue: 5000}}
+		_, err := s.Sequence(plain).TrySetVal(t.Context(), 1, set, s.Propose)
 		s.wantCode(err, sqlstate.StatementCompletionUnknown)
 
 		if !strings.Contains(sqlstate.From(err).Hint, "Once the archive is available") {

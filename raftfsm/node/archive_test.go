@@ -63,12 +63,12 @@ func TestArchiveOutageAcrossRestartsAndFailover(t *testing.T) {
 		changed := create(t, n, "b", nil)
 		x.setDown(true, x.nodes...)
 
-		_, err := n.Sequence(changed).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40})
+		_, err := setVal(t.Context(), n, changed, sequence.State{LastValue: 1 << 40})
 		if sqlstate.OutcomeOf(err) != sqlstate.Unknown {
 			t.Fatalf("setval: %v", err)
 		}
 
-		_, err = n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40})
+		_, err = setVal(t.Context(), n, id, sequence.State{LastValue: 1 << 40})
 		if !archive.IsUnavailable(err) {
 			t.Fatalf("later setval: %v", err)
 		}

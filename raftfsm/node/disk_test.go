@@ -88,17 +88,17 @@ func TestDiskFull(t *testing.T) {
 	var log logBuffer
 	n, f, id := faultyNode(t, Config{Logger: log.logger(), Fatal: func(err error) { t.Error("fatal:", err) }})
 	s := n.Sequence(id)
-	other := n.Sequence(create(t, n, "other", nil))
+	other := create(t, n, "other", nil)
 	f.broken(fmt.Errorf("write raft.db: %w", syscall.ENOSPC))
 
 	// A setval in flight when the disk fills up has an unknown outcome.
-	_, err := other.SetVal(t.Context(), me, sequence.State{LastValue: 100, IsCalled: true})
+	_, err := setVal(t.Context(), n, other, sequence.State{LastValue: 100, IsCalled: true})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
 
 	// Later requests are rejected before they start.
-	_, _, err = other.Next(t.Context(), me)
+	_, _, err = n.Sequence(other).Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
-	_, err = other.SetVal(t.Context(), me, sequence.State{LastValue: 200, IsCalled: true})
+	_, err = setVal(t.Context(), n, other, sequence.State{LastValue: 200, IsCalled: true})
 	wantCode(t, err, sqlstate.DiskFull)
 
 	if !n.Status().DiskFull || n.Status().Leader != n.identity.Node {
@@ -119,7 +119,7 @@ func TestDiskFull(t *testing.T) {
 	if got := next(t, s); got != 34 {
 		t.Errorf("nextval returned %d after the disk had space again, want 34", got)
 	}
-	if got := next(t, other); got != 101 {
+	if got := next(t, n.Sequence(other)); got != 101 {
 		t.Errorf("nextval returned %d, want 101: the setval with an unknown outcome should have been committed", got)
 	}
 	if term := n.Status().Term; term != 2 {
@@ -163,7 +163,7 @@ func TestCloseOnFullDisk(t *testing.T) {
 	n, f, id := faultyNode(t, Config{Fatal: func(err error) { t.Error("fatal:", err) }})
 	c := n.config
 	f.broken(syscall.ENOSPC)
-	_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 100})
+	_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
 	done := make(chan struct{})
 
@@ -189,7 +189,7 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 	fatal := make(chan error, 1)
 	n, f, id := faultyNode(t, Config{Fatal: func(err error) { fatal <- err }})
 	f.broken(syscall.EIO)
-	_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 100})
+	_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
 
 	select {
@@ -216,7 +216,7 @@ func TestLowDiskSpaceGuard(t *testing.T) {
 	s := n.Sequence(id)
 	free.Store(reserve - 1)
 	time.Sleep(200 * time.Millisecond)
-	_, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100})
+	_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.DiskFull)
 	wantCode(t, n.Checkpoint(t.Context()), sqlstate.DiskFull)
 
@@ -274,7 +274,8 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 	t.Helper()
 
 	n := open(t, c)
-	s := n.Sequence(create(t, n, "s", nil))
+	id := create(t, n, "s", nil)
+	s := n.Sequence(id)
 	stock := n.Sequence(create(t, n, "stock", nil))
 	next(t, stock)
 	ballast := filepath.Join(dir, "ballast")
@@ -295,7 +296,7 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 	var last int64
 	for i := int64(1); ; i++ {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		_, err := s.SetVal(ctx, me, sequence.State{LastValue: i, IsCalled: true})
+		_, err := setVal(ctx, n, id, sequence.State{LastValue: i, IsCalled: true})
 		cancel()
 
 		if err == nil {

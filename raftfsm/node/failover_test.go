@@ -260,7 +260,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 		}
 
 		for i := range int64(100) {
-			_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true})
+			_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 1000 + i, IsCalled: true})
 			if err != nil {
 				t.Fatal(err)
 			}

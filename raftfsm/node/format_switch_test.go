@@ -85,7 +85,7 @@ func TestFormatWaitsForTheLastMember(t *testing.T) {
 		n := x.leader().node.Load()
 		_, err := n.Propose(t.Context(), forwardTo(id, 1000))
 		wantCode(t, err, sqlstate.FeatureNotSupported)
-		_, err = n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 5})
+		_, err = setVal(t.Context(), n, id, sequence.State{LastValue: 5})
 		must(t, err)
 		wantVersions(13, 14)
 

@@ -239,7 +239,7 @@ func TestEveryImageOpens(t *testing.T) {
 	work := func(steps int, but ...*testNode) {
 		for done := 0; done < steps; {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			_, err := x.leader(but...).node.Load().Sequence(id).SetVal(ctx, me,
+			_, err := setVal(ctx, x.leader(but...).node.Load(), id,
 				sequence.State{LastValue: value.Add(1), IsCalled: true})
 			cancel()
 			if err == nil {
@@ -285,7 +285,7 @@ func (x *testCluster) cutOff(id engine.SequenceID, entries int, goOn func(old *t
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(x.t.Context(), time.Second)
 			defer cancel()
-			_, _ = old.node.Load().Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 1_000_000 + i})
+			_, _ = setVal(ctx, old.node.Load(), id, sequence.State{LastValue: 1_000_000 + i})
 		})
 	}
 

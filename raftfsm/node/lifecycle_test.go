@@ -282,7 +282,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() {
-		_, err := n.Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 100, IsCalled: true})
+		_, err := setVal(ctx, n, id, sequence.State{LastValue: 100, IsCalled: true})
 		done <- err
 	}()
 
@@ -299,7 +299,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	if _, err := n.Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 5}); err == nil {
+	if _, err := setVal(ctx, n, id, sequence.State{LastValue: 5}); err == nil {
 		t.Error("SetVal with a canceled context succeeded, want an error")
 	}
 }
@@ -322,7 +322,7 @@ func TestNothingHangsAtShutdown(t *testing.T) {
 	for i := range 20 {
 		go func() {
 			if i%2 == 0 {
-				_, err := n.Sequence(id).SetVal(t.Context(), uint64(i+1), sequence.State{LastValue: 100})
+				_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 100})
 				done <- err
 				return
 			}
@@ -436,37 +436,13 @@ func TestOpenStopsAtDeadline(t *testing.T) {
 	open(t, c)
 }
 
-// backend mirrors server/session.Backend, which sessions use. The adapter between them only converts
-// *allocator.Sequence to an interface.
-type backend interface {
-	Catalog() *engine.Catalog
-	Sequence(engine.SequenceID) *allocator.Sequence
-	AllocateOID(context.Context) (engine.OID, error)
-	Commit(context.Context, uint64, *engine.Commit) (engine.Result, error)
-	Lock(context.Context, uint64, engine.SequenceID) (engine.Position, error)
-	Unlock(uint64)
-	Checkpoint(context.Context) error
-}
-
-type backendSequence interface {
-	Next(context.Context, uint64) (sequence.Block, uint64, error)
-	SetVal(context.Context, uint64, sequence.State) (uint64, error)
-	Position(context.Context) (engine.Position, error)
-	Epoch() uint64
-}
-
-var (
-	_ backend         = (*Node)(nil)
-	_ backendSequence = (*allocator.Sequence)(nil)
-)
-
 func BenchmarkCommit(b *testing.B) {
 	for _, c := range []Config{{Ephemeral: true}, {DataDir: b.TempDir()}} {
 		b.Run(fmt.Sprintf("ephemeral=%v", c.Ephemeral), func(b *testing.B) {
 			n := open(b, c)
-			s := n.Sequence(create(b, n, "s", nil))
+			id := create(b, n, "s", nil)
 			for b.Loop() {
-				if _, err := s.SetVal(b.Context(), me, sequence.State{LastValue: 1}); err != nil {
+				if _, err := setVal(b.Context(), n, id, sequence.State{LastValue: 1}); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -491,7 +467,7 @@ func BenchmarkOpen(b *testing.B) {
 	n := open(b, Config{DataDir: dir})
 	id := create(b, n, "s", nil)
 	for range 20000 {
-		if _, err := n.Sequence(id).SetVal(b.Context(), me, sequence.State{LastValue: 1}); err != nil {
+		if _, err := setVal(b.Context(), n, id, sequence.State{LastValue: 1}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -125,6 +125,11 @@ func next(t testing.TB, s *allocator.Sequence) int64 {
 	return b.First
 }
 
+// setVal sets the position of a sequence that is not locked, and returns the new epoch.
+func setVal(ctx context.Context, n *Node, id engine.SequenceID, to sequence.State) (uint64, error) {
+	return n.Sequence(id).TrySetVal(ctx, me, &engine.SetVal{ID: id, State: to}, n.Propose)
+}
+
 func state(t testing.TB, s *allocator.Sequence) sequence.State {
 	t.Helper()
 	p, err := s.Position(t.Context())
@@ -205,7 +210,7 @@ func TestNodeLifecycle(t *testing.T) {
 		t.Errorf("reserved up to %d, PostgreSQL logs up to 33", pos.State.LastValue)
 	}
 
-	epoch, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100, IsCalled: true})
+	epoch, err := setVal(t.Context(), n, id, sequence.State{LastValue: 100, IsCalled: true})
 	if err != nil || epoch != s.Epoch() {
 		t.Fatalf("SetVal returned epoch %d, want %d; error %v", epoch, s.Epoch(), err)
 	}

@@ -30,7 +30,7 @@ func TestRestartAfterSnapshot(t *testing.T) {
 
 		late.stop(true)
 		for i := range int64(100) {
-			_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true})
+			_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 1000 + i, IsCalled: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -45,7 +45,7 @@ func TestRestartAfterSnapshot(t *testing.T) {
 		late.start()
 		eventually(t, "the same state", func() bool { return late.node.Load().Applied() == n.Applied() })
 
-		_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 2000, IsCalled: true})
+		_, err := setVal(t.Context(), n, id, sequence.State{LastValue: 2000, IsCalled: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestPartitionedLeaderRejoins(t *testing.T) {
 		x.cutOff(id, 60, func(old *testNode) {
 			next := x.leader(old).node.Load()
 			for i := range int64(10) {
-				_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: i + 1, IsCalled: true})
+				_, err := setVal(t.Context(), next, id, sequence.State{LastValue: i + 1, IsCalled: true})
 				must(t, err)
 			}
 
@@ -111,7 +111,7 @@ func TestPartitionedLeaderRejoins(t *testing.T) {
 		})
 
 		next := x.leader().node.Load()
-		_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 77, IsCalled: true})
+		_, err := setVal(t.Context(), next, id, sequence.State{LastValue: 77, IsCalled: true})
 		must(t, err)
 
 		for _, m := range x.nodes {

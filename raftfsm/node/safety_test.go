@@ -52,7 +52,7 @@ func TestExpiredLeaderLeaseStopsAllocation(t *testing.T) {
 func TestChangesWaitForCacheLeases(t *testing.T) {
 	for name, change := range map[string]func(context.Context, *Node, engine.SequenceID) error{
 		"setval": func(ctx context.Context, n *Node, id engine.SequenceID) error {
-			_, err := n.Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 100})
+			_, err := setVal(ctx, n, id, sequence.State{LastValue: 100})
 			return err
 		},
 		"drop": func(ctx context.Context, n *Node, id engine.SequenceID) error {
