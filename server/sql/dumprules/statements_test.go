@@ -98,6 +98,7 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 		"after some keys":           header + create + oneKey + unsupported,
 		"in the keys":               header + create + failingKeys,
 		"in the keys, data only":    create + header + failingKeys,
+		"at the second key":         create + header + oneKey + "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n",
 		"without the table of keys": create + header + position,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -56,8 +56,10 @@ func (r *resumption) checkEvidence() error {
 	loadsKeys := len(tx.LoadedKeys(r.seq)) > 0
 	notLoaded := missing.Position == engine.PositionNotLoaded
 
-	// The option keys makes the ordinary counter unusable, so only keys are evidence. A failed load may have left some.
+	// The option keys makes the ordinary counter unusable, so only keys are evidence. Committed ones do not count if a
+	// failed load may have left them.
 	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !r.onlyKeys
+	mayBePartial := notLoaded || missing.Cause() == engine.LostAllocations
 
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":
@@ -65,10 +67,10 @@ func (r *resumption) checkEvidence() error {
 			"seqd advance has found that its IDs may repeat, or has not finished.",
 			"Fix what seqd advance has reported, and run seqd advance --resume again.")
 	case needsKeys && loadsKeys:
-	case needsKeys && (!hasKeys || notLoaded):
-		return reject("cannot resume sequence \"%s\", because its keys have not been loaded",
+	case needsKeys && (!hasKeys || mayBePartial):
+		return reject("cannot resume sequence \"%s\", because this transaction has not loaded its keys",
 			"A missing key would start again at START, and repeat the values that it has returned.",
-			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and try again in the same transaction.")
+			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and call seqd.resume in the same transaction.")
 	case missing.Keys == engine.KeysNotLoaded && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
 		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
 			"Every key would start again at START, and repeat the values that the source has returned.",
@@ -130,9 +132,14 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 		}
 	}
 
-	return fmt.Sprintf("To skip values instead, choose %s can have returned or skipped since the data was saved. "+
+	period := "at any time" // A dump has left the position or the keys at their start.
+	if r.missing.Position == engine.Held {
+		period = "since the data was saved"
+	}
+
+	return fmt.Sprintf("To skip values instead, choose %s can have returned or skipped %s. "+
 		"Choose 0 if it was never used or is known to be far enough. Never skip gapless numbers. %sThen run: SELECT %s;",
-		choice, lostKeys, fmt.Sprintf(call, literal))
+		choice, period, lostKeys, fmt.Sprintf(call, literal))
 }
 
 // doubts implements seqd.doubts. Like the suspension, the result is public.

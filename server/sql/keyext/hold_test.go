@@ -327,7 +327,7 @@ func TestResumingWithoutEvidenceFails(t *testing.T) {
 func TestDeclaredKeysAreTheEvidence(t *testing.T) {
 	const (
 		create = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE g WITH (keys = gapless); CREATE SEQUENCE c WITH (keys = counters)"
-		noKeys = "its keys have not been loaded"
+		noKeys = "has not loaded its keys"
 	)
 
 	c, _ := startHeld(t, create)
