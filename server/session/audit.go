@@ -45,14 +45,14 @@ func (n *auditNotes) notePosition(oid engine.OID, s sequence.State) {
 }
 
 // actor returns the identity under which the audit log records the session's current action.
-func (s *state) actor(role string) audit.Actor {
+func (s *state) actor(role, sessionRole string) audit.Actor {
 	login := s.identity.Login().Name
 	if now, ok := s.backend.Catalog().RoleByOID(s.identity.Login().OID); ok {
 		login = now.Name
 	}
 	return audit.Actor{
 		Role:        role,
-		SessionRole: s.identity.SessionRole().Name,
+		SessionRole: sessionRole,
 		Login:       login,
 		Database:    s.identity.DatabaseName(),
 		Address:     s.session.clientAddress(),
@@ -60,13 +60,17 @@ func (s *state) actor(role string) audit.Actor {
 	}
 }
 
-func (s *state) record(list iter.Seq[changes.Change], role string, err error) {
+// currentActor returns the actor of a change that the session makes outside of a commit.
+func (s *state) currentActor() audit.Actor {
+	return s.actor(s.identity.CurrentRole().Name, s.identity.SessionRole().Name)
+}
+
+func (s *state) record(list iter.Seq[changes.Change], actor audit.Actor, err error) {
 	var details []slog.Attr
 	if err != nil {
 		details = append(details, slog.String("outcome", "unknown"))
 	}
 
-	actor := s.actor(role)
 	for c := range list {
 		s.audit.Record(audit.Event{Kind: c.Kind, Actor: actor, Change: c.Change, Details: details})
 	}
@@ -78,8 +82,9 @@ func (s *state) auditable(err error) bool {
 	return s.audit != nil && sqlstate.OutcomeOf(err) != sqlstate.NotCommitted
 }
 
-// auditCommit writes a transaction's changes to the audit log. err is the result of the commit.
-func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err error) {
+// auditCommit writes a transaction's changes to the audit log. err is the result of the commit. The caller
+// reads the session role before the commit, because a lookup afterward would apply the transaction's writes again.
+func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, sessionRole string, err error) {
 	if c == nil || !s.auditable(err) {
 		return
 	}
@@ -90,7 +95,7 @@ func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err e
 		Commit:    c,
 		Positions: s.tx.audit.positions,
 	})
-	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
+	s.record(list, s.actor(strings.Join(s.tx.audit.roles, ","), sessionRole), err)
 }
 
 // AuditSetval implements values.Setter. It writes a setval call to the audit log if the call may have moved the
@@ -114,7 +119,7 @@ func (h valuesHost) AuditSetval(
 
 	moved.Action = "setval"
 	moved.Object = changes.Describe(s.catalog(), s.database, seq)
-	s.record(slices.Values([]changes.Change{moved}), s.identity.CurrentRole().Name, err)
+	s.record(slices.Values([]changes.Change{moved}), s.currentActor(), err)
 }
 
 // AuditDatabase writes CREATE DATABASE or DROP DATABASE to the audit log. These statements are not part of a
@@ -123,6 +128,6 @@ func (x ddlSession) AuditDatabase(action string, info *engine.DatabaseInfo, err 
 	s := x.s
 	if s.auditable(err) {
 		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}),
-			s.identity.CurrentRole().Name, err)
+			s.currentActor(), err)
 	}
 }
