@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -184,7 +185,7 @@ func leads(m samples, server string, row []string, unit string) (hasRival bool) 
 // excerpt derives the table for README.md from the result of publishedTable.
 func excerpt(table string) string {
 	machine, _, _ := strings.Cut(table, "\n")
-	text := machine + "\n\n" + publishedHead
+	var rows string
 	for line := range strings.Lines(table) {
 		isSteadyHeadline := func(r publishedRow) bool {
 			figures, found := strings.CutPrefix(line, "| "+r.label+" |")
@@ -192,12 +193,18 @@ func excerpt(table string) string {
 		}
 
 		if slices.ContainsFunc(published, isSteadyHeadline) {
-			text += line
+			rows += line
 		}
 	}
 
-	return text
+	text := publishedHead + rows
+	if strings.Count(rows, " – |\n") == strings.Count(rows, "\n") { // No row with etcd is steady.
+		text = lastCell.ReplaceAllString(text, "")
+	}
+	return machine + "\n\n" + text
 }
+
+var lastCell = regexp.MustCompile(`(?m)[^|\n]*\|$`)
 
 // rewrite replaces the tables in the manual.
 func (s *suite) rewrite() error {

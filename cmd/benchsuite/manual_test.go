@@ -64,8 +64,16 @@ func TestOnlyClearWinnersAreBold(t *testing.T) {
 	}
 }
 
+func TestReadmeOmitsEmptyColumn(t *testing.T) {
+	got := excerpt("2 CPUs\n\n" + publishedHead + "| values/s, pipelined | 7 | – | 3 | – |\n")
+	want := "2 CPUs\n\n| | seqd | PostgreSQL | Redis |\n|---|--:|--:|--:|\n| values/s, pipelined | 7 | – | 3 |\n"
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestReadmeHasOnlySteadyRows(t *testing.T) {
-	const steady = "| values/s, pipelined | 7 | – | – | – |\n"
+	const steady = "| values/s, pipelined | 7 | – | – | 3 |\n"
 	const unsteady = "| p99 µs, one client | 7 | 9 (3 to 10) | – | – |\n"
 
 	got := excerpt("2 CPUs (amd64)\n\n" + publishedHead + steady + unsteady)
@@ -109,7 +117,7 @@ func TestRewrite(t *testing.T) {
 	for _, file := range files {
 		head, table, tail, err := readTable(file)
 		if err != nil || head != "a\n" || tail != "b\n" ||
-			!strings.Contains(table, "| values/s, pipelined | 7 | – | – | – |\n") {
+			!strings.Contains(table, "| values/s, pipelined | 7 | – | – |") {
 			t.Errorf("%s: %q %q %q, %v", file, head, table, tail, err)
 		}
 	}
