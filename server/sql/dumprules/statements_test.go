@@ -94,11 +94,13 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 	)
 
 	for name, load := range map[string]string{
-		"before the keys":           header + create + unsupported,
-		"after some keys":           header + create + oneKey + unsupported,
-		"in the keys":               header + create + failingKeys,
-		"in the keys, data only":    create + header + failingKeys,
-		"at the second key":         create + header + oneKey + "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n",
+		"before the keys":        header + create + unsupported,
+		"after some keys":        header + create + oneKey + unsupported,
+		"in the keys":            header + create + failingKeys,
+		"in the keys, data only": create + header + failingKeys,
+		"at the second key":      create + header + oneKey + "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n",
+		"from a suspended source": create + "COMMENT ON SEQUENCE g IS 'seqd_keys: keys=suspended'\n" +
+			header + oneKey + position,
 		"without the table of keys": create + header + position,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -57,9 +57,9 @@ func (r *resumption) checkEvidence() error {
 	notLoaded := missing.Position == engine.PositionNotLoaded
 
 	// The option keys makes the ordinary counter unusable, so only keys are evidence. Committed ones do not count if a
-	// failed load may have left them.
+	// failed load may have left them, here or in the source of a dump.
 	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !r.onlyKeys
-	mayBePartial := notLoaded || missing.Cause() == engine.LostAllocations
+	mayBePartial := notLoaded || missing.Cause() == engine.LostAllocations || missing.Cause() == engine.SourceSuspended
 
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":

@@ -237,7 +237,8 @@ func (r *Report) explainSkips() string {
 			"which leaves a gap in every key, or with 0 if no key was used or you have moved them already.\n"
 	}
 	if skipsCounters || skipsKeys {
-		text += "Skipped values count as returned. If you have restored this data before, add what was skipped then.\n"
+		text += "Skipped values count as returned. If you have restored this data before, add what was skipped then.\n" +
+			"After a failed load of a dump, count every value that its source has ever returned.\n"
 	}
 
 	for _, kind := range []struct{ name, advice string }{
