@@ -26,7 +26,6 @@ func logins(s *site) {
 	for _, line := range steps[0].Commands[1:] {
 		s.enter(db1, line)
 	}
-	s.follow("docs/install.md", "Connecting to the service")
 
 	s.needsSudo("seqd health", "seqd cluster status", "seqd backup file",
 		"seqd advance --draft 'host=/run/seqd port=5433 dbname=postgres user=postgres'")

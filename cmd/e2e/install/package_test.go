@@ -186,6 +186,7 @@ func startAfresh(s *site) {
 	s.provide(1)
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
+	s.follow("docs/install.md", "Connecting to the service")
 	s.follow("docs/backup.md", "Taking a backup")
 
 	s.follow(recoveryPage, stepOne)
