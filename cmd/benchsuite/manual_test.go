@@ -114,10 +114,12 @@ func TestRewrite(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, file := range files {
+	for file, row := range map[string]string{
+		"README.md":    "| values/s, pipelined | 7 | – | – |\n",
+		benchmarksPage: "| values/s, pipelined | 7 | – | – | – |\n",
+	} {
 		head, table, tail, err := readTable(file)
-		if err != nil || head != "a\n" || tail != "b\n" ||
-			!strings.Contains(table, "| values/s, pipelined | 7 | – | – |") {
+		if err != nil || head != "a\n" || tail != "b\n" || !strings.Contains(table, row) {
 			t.Errorf("%s: %q %q %q, %v", file, head, table, tail, err)
 		}
 	}
