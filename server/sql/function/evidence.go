@@ -54,12 +54,12 @@ func (r *resumption) checkEvidence() error {
 	changesKeys := func(c engine.ChangeKeys) bool { return c.Sequence == r.seq.OID }
 
 	loadsKeys := len(tx.LoadedKeys(r.seq)) > 0
-	notLoaded := missing.Position == engine.PositionNotLoaded
 
-	// The option keys makes the ordinary counter unusable, so only keys are evidence. Committed ones do not count if a
-	// failed load may have left them, here or in the source of a dump.
-	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !r.onlyKeys
-	mayBePartial := notLoaded || missing.Cause() == engine.LostAllocations || missing.Cause() == engine.SourceSuspended
+	// The option keys makes the ordinary counter unusable, so only keys are evidence. Committed ones count only after a
+	// restore, because a load may have left them incomplete. seqd.resume_keys follows a second load of the dump, which
+	// supplies the keys unless its source lacked them too.
+	afterReload := r.onlyKeys && missing.Keys != engine.SourceSuspended
+	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !afterReload
 
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":
@@ -67,7 +67,7 @@ func (r *resumption) checkEvidence() error {
 			"seqd advance has found that its IDs may repeat, or has not finished.",
 			"Fix what seqd advance has reported, and run seqd advance --resume again.")
 	case needsKeys && loadsKeys:
-	case needsKeys && (!hasKeys || mayBePartial):
+	case needsKeys && (!hasKeys || !r.isOnlyHeld()):
 		return reject("cannot resume sequence \"%s\", because this transaction has not loaded its keys",
 			"A missing key would start again at START, and repeat the values that it has returned.",
 			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and call seqd.resume in the same transaction.")
@@ -75,7 +75,7 @@ func (r *resumption) checkEvidence() error {
 		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
 			"Every key would start again at START, and repeat the values that the source has returned.",
 			"Insert the keys into sequence_keys, and try again.")
-	case notLoaded && endsHold && r.isAtStart():
+	case missing.Position == engine.PositionNotLoaded && endsHold && r.isAtStart():
 		return reject("cannot resume sequence \"%s\", because it has not been advanced since its load",
 			"If its IDs are in use anywhere, it could return them again.",
 			"Pass the IDs in use to seqd.advance or seqd.advance_shuffled, commit, and try again.")
@@ -97,6 +97,13 @@ func (r *resumption) checkEvidence() error {
 
 // isNew reports whether the open transaction has created the sequence, as a migration does during a hold.
 func (r *resumption) isNew() bool { return r.s.Replicated(r.seq.OID) == engine.Position{} }
+
+// isOnlyHeld reports whether a restore or a recovery has suspended the sequence, and no earlier load has done so too.
+func (r *resumption) isOnlyHeld() bool {
+	db := r.s.Database()
+	u, _ := db.Unpositioned(r.seq.OID)
+	return r.missing.Position == engine.Held && !u.Suspended && db.MarkedCause(r.seq) == ""
+}
 
 // isAtStart reports whether the sequence has not passed its START. ALTER SEQUENCE … START does not move it.
 func (r *resumption) isAtStart() bool {
@@ -133,7 +140,7 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 	}
 
 	period := "at any time" // A dump has left the position or the keys at their start.
-	if r.missing.Position == engine.Held {
+	if r.isOnlyHeld() {
 		period = "since the data was saved"
 	}
 

@@ -75,6 +75,22 @@ func TestHintOfResumeMentionsLostKeys(t *testing.T) {
 	c.expect("SELECT seqd.resume('mixed')", "gapless numbers. Then run")
 }
 
+// A hold must not hide that a failed load has left a sequence or its keys at their start.
+func TestHintOfResumeCountsFromFailedLoad(t *testing.T) {
+	c, dump := start(t)
+	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE restored; CREATE SEQUENCE s", "")
+	dump.expect(dumpHeader, "")
+	dump.expect("COMMENT ON SEQUENCE public.s IS 'seqd_keys: keys=present'", "")
+	dump.expect(setval, "")
+	dump.expect("CREATE SEQUENCE public.unpositioned", "")
+	dump.expect("ALTER SEQUENCE public.unpositioned OWNER TO nobody", "42704")
+	c.server.Hold()
+
+	c.expect("SELECT seqd.resume('restored')", "since the data was saved")
+	c.expect("SELECT seqd.resume('s')", "at any time")
+	c.expect("SELECT seqd.resume('unpositioned')", "at any time")
+}
+
 func TestSkipAndKeySkip(t *testing.T) {
 	for call, want := range map[string]string{
 		"seqd.resume('s', 0)":                                       "[[1 2 1]]",
