@@ -152,7 +152,7 @@ func (h valuesHost) SettleLoad(seq engine.OID, loader engine.Loader) error {
 	return h.s.session.evaluator().SettleLoad(seq, loader)
 }
 
-// LoadIsIntact implements query.Session. A session counts as gone if its node does not answer.
+// LoadIsIntact implements keyext.Session. A session counts as gone if its node does not answer.
 func (e evaluator) LoadIsIntact(loader engine.Loader) (bool, error) {
 	s := e.s
 	s.yieldCPU()

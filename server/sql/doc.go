@@ -128,7 +128,7 @@
 //     returned to a transaction that has committed a change. In a cluster, a transaction gets its ID when it first asks
 //     for it. The ID modulo the number of nodes identifies its node.
 //   - A dump cannot express the causes of suspension definition_differs and position_not_loaded, so it shows such a
-//     sequence as exhausted.
+//     sequence as exhausted. With position_not_loaded, it also announces that any keys are suspended.
 //   - With seqd.skip_unsupported, dump mode tolerates only errors caused by an unsupported feature, seqd's sort order,
 //     pg_dump's empty search_path, or something that the load has skipped or not yet reached. Any other violated
 //     constraint, missing table or failing trigger is an error. Without the setting, it still loads the rows of pg_dump

@@ -19,6 +19,9 @@ const (
 	// suspended is a query for the names of the suspended sequences.
 	suspended = "SELECT coalesce(string_agg(sequencename, ',' ORDER BY sequencename), 'none') " +
 		"FROM seqd.suspended_sequences"
+	// announced counts the sequences that pg_dump shows with suspended keys. The expected number must follow it.
+	announced = "SET application_name = pg_dump\n" +
+		"SELECT count(*) FROM pg_description WHERE description LIKE '%keys=suspended%' => "
 	// unsupported is a statement that fails by default.
 	unsupported = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int) => 0A000\n"
 	// schema is a schema-only dump. Its last statement ends the load before the session closes.
@@ -91,26 +94,31 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 		oneKey      = "INSERT INTO sequence_keys VALUES ('g', 'a', 5)\n"
 		failingKeys = "COPY sequence_keys FROM stdin <= x => 42P01\n"
 		position    = "SELECT pg_catalog.setval('g', 1, false)\n"
+		present     = "COMMENT ON SEQUENCE g IS 'seqd_keys: keys=present'\n"
+		fromSource  = create + "COMMENT ON SEQUENCE g IS 'seqd_keys: keys=suspended'\n" + header + oneKey + position
 	)
 
 	for name, load := range map[string]string{
-		"before the keys":        header + create + unsupported,
-		"after some keys":        header + create + oneKey + unsupported,
-		"in the keys":            header + create + failingKeys,
-		"in the keys, data only": create + header + failingKeys,
-		"at the second key":      create + header + oneKey + "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n",
-		"from a suspended source": create + "COMMENT ON SEQUENCE g IS 'seqd_keys: keys=suspended'\n" +
-			header + oneKey + position,
+		"before the keys":           header + create + unsupported,
+		"after some keys":           header + create + oneKey + unsupported,
+		"in the keys":               header + create + failingKeys,
+		"in the keys, data only":    create + header + failingKeys,
+		"at the second key":         create + header + oneKey + "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n",
+		"from a suspended source":   fromSource,
 		"without the table of keys": create + header + position,
+		"with only a request": header + create + present + position + client +
+			"INSERT INTO sequence_requests VALUES ('g', 'a', 'r', 1)\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			runScript(t, load+"SELECT 1"+client+`SELECT seqd.advance('g', 2)
+			runScript(t, load+"SELECT 1"+client+announced+`1
+				SELECT seqd.advance('g', 2)
 				SELECT seqd.resume('g') => 55000
 				BEGIN
 				INSERT INTO sequence_keys VALUES ('g', 'k', 2)
 				SELECT seqd.resume('g') => t
 				COMMIT
-				SELECT nextval('g', 'k', 'r') => 3`)
+				SELECT nextval('g', 'k', 'r') => 3
+				`+announced+"0")
 		})
 	}
 
@@ -119,6 +127,31 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 	// The hint after a failed load must work for a sequence that has never had keys.
 	_, resumeKeys, _ := strings.Cut(dumprules.ReloadKeysHint, "run: ")
 	runScript(t, create+header+failingKeys+client+resumeKeys+" => t\nSELECT nextval('g', 'k', 'r') => 1")
+
+	// Loading the dump again cannot supply the keys that its source lacked.
+	runScript(t, fromSource+client+"SELECT seqd.resume_keys('g') => 55000\n"+resumeKeys+" => SELECT 0")
+}
+
+// TestDumpAfterFailedLoad checks that a dump announces the keys that a failed load may have lost. The exhausted position
+// in such a dump stops only the calls without a key.
+func TestDumpAfterFailedLoad(t *testing.T) {
+	const (
+		extension = "CREATE EXTENSION seqd_keys\n"
+		create    = "CREATE SEQUENCE s\n"
+		comment   = "COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present'\n"
+		position  = "SELECT pg_catalog.setval('s', 1, false)\n"
+		oneKey    = "INSERT INTO sequence_keys VALUES ('s', 'a', 5)\n"
+	)
+	for name, c := range map[string]struct{ load, want string }{
+		"before the comment":    {extension + create + unsupported, "1"},
+		"the extension is lost": {create + comment + unsupported, "1"},
+		"lost connection":       {extension + create + comment + loseConnection, "1"},
+		"no sign of keys":       {create + unsupported, "0"},
+		"no error":              {extension + create + comment + oneKey + position, "0"},
+		"only a schema":         {extension + create + comment, "0"},
+	} {
+		t.Run(name, func(t *testing.T) { runScript(t, header+c.load+client+announced+c.want) })
+	}
 }
 
 // TestLoadInSeveralSessions covers the data of a schema that an earlier session has loaded.

@@ -1,6 +1,8 @@
 package keyext
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/counters"
@@ -42,6 +44,8 @@ type Session interface {
 	RestoringDump() bool
 	// LoadsPgDump reports whether the script seems to be the output of pg_dump.
 	LoadsPgDump() bool
+	// LoadIsIntact reports whether the session of a load still exists, or has finished the load.
+	LoadIsIntact(loader engine.Loader) (bool, error)
 	// KeyLoaded records that the running statement is inserting a row with the given key and value into one
 	// of the tables.
 	KeyLoaded(t Table, seq *engine.Sequence, key string, value int64) error
@@ -101,11 +105,34 @@ func (r *Reader) Missing(s Session, seq *engine.Sequence) (m engine.Missing, set
 // DumpedKeys returns what a dump must say about the keys of a sequence.
 func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (engine.DumpedKeys, error) {
 	missing, set, err := r.Missing(s, seq)
+	if err != nil {
+		return engine.DumpedKeys{}, err
+	}
+
+	lost, err := loadLostKeys(s, seq, set)
 	return engine.DumpedKeys{
 		Present:   set.Len() > 0,
-		Suspended: missing.Keys != "",
+		Suspended: missing.Keys != "" || lost,
 		Offset:    max(set.Offset(), missing.DumpedOffset, s.Database().KeptKeys(seq.OID).Offset),
 	}, err
+}
+
+// loadLostKeys reports whether a load that never set the position of a sequence may have lost its keys too. A dump
+// shows such a sequence as exhausted, but that does not stop the copy's calls with a key.
+func loadLostKeys(s Session, seq *engine.Sequence, set *counters.Set) (bool, error) {
+	db := s.Database()
+	u, _ := db.Unpositioned(seq.OID)
+	switch {
+	case u == engine.Unpositioned{} || !engine.CanHaveKeys(seq):
+		return false, nil
+	case !db.HasKeysExtension() && db.DumpedKeys(seq.OID) == engine.DumpedKeys{}:
+		return false, nil // Nothing suggests that the source had keys.
+	case u.Suspended || set.InUse(): // An interrupted load does not suspend keys that are in use.
+		return u.Suspended, nil
+	}
+
+	intact, err := s.LoadIsIntact(u.Loader)
+	return !intact, err
 }
 
 // Sequences returns the sequences that have keys or an offset, lack their keys, or on which a call with a key fails
@@ -164,7 +191,13 @@ type Scan struct {
 }
 
 // ForDump makes a new scan of all keys include the announcements.
-func (sc *Scan) ForDump() { sc.forDump = sc.table == Keys && sc.filter[KeyColumn] == nil }
+func (sc *Scan) ForDump() {
+	sc.forDump = sc.table == Keys && sc.filter[KeyColumn] == nil
+	if sc.forDump && sc.filter[SequenceColumn] == nil { // Reader.Sequences does not look for interrupted loads.
+		sc.sequences = slices.DeleteFunc(slices.Collect(sc.s.Database().Sequences),
+			func(seq *engine.Sequence) bool { return !engine.CanHaveKeys(seq) })
+	}
+}
 
 // Scan starts a scan of the rows of those sequences on which the current role has the SELECT privilege. The scan
 // calls tick for each step that returns no row, so that it can be canceled.

@@ -109,8 +109,8 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 
 // guardDumpedPosition keeps pg_dump from reading a position with which the copy could repeat values, if nothing in the
 // dump would show that. A warning would not be enough, because pg_dump does not print warnings. For a sequence that is
-// suspended with DefinitionDiffers, it sets *position and *called to the exhausted position. In the other cases it
-// returns an error. It also records that the dump has read the position.
+// suspended with DefinitionDiffers or PositionNotLoaded, it sets *position and *called to the exhausted position. In
+// the other cases it returns an error. It also records that the dump has read the position.
 //
 // pg_dump reads all columns, comments and labels before the first position, in one transaction, so the DumpProgress
 // already shows which of them the dump omits.
@@ -153,17 +153,11 @@ func guardDumpedPosition(s Session, oid engine.OID, position *int64, called *boo
 			*position = seq.Params.Min
 		}
 		*called = true
-		return nil
-	}
-
-	// The remaining checks concern a dump without security labels.
-	if dump.labels {
-		return nil
-	}
-	if seq.Values() == engine.ShuffledValues && (*called || *position != seq.Params.Start) {
+	} else if !dump.labels && seq.Values() == engine.ShuffledValues && (*called || *position != seq.Params.Start) {
 		return errDumpWithoutLabel(seq)
 	}
-	if dump.comments || dump.keys { // The dump announces the keys, or contains them.
+
+	if dump.labels || dump.comments || dump.keys { // The dump announces the keys, or contains them.
 		return nil
 	}
 
