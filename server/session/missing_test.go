@@ -117,3 +117,23 @@ func (f storedFacts) check(t *testing.T) {
 		either(secret != "", "ERROR 55000", either(cause != "", `DataRow "t"`, `DataRow "f"`)))
 	run("SELECT count(*) FROM seqd.suspended_sequences", either(secret != "", `DataRow "1"`, `DataRow "0"`))
 }
+
+// TestDumpAfterCrashedLoad dumps sequences whose loader is gone, before any call has noticed that and suspended them.
+func TestDumpAfterCrashedLoad(t *testing.T) {
+	m := newMemory()
+	run := newNode(t, m)
+	run("CREATE EXTENSION seqd_keys; CREATE SEQUENCE idle; CREATE SEQUENCE called; CREATE SEQUENCE keyed", "")
+	run("SELECT nextval('called'), nextval('keyed', 'k')", "")
+
+	tx := engine.Begin(m.Catalog(), engine.PostgresDatabase, nil)
+	for seq := range tx.Database().Sequences {
+		must.OK(t, tx.SetUnpositioned(seq.OID, engine.Unpositioned{Loader: engine.Loader{PID: 4711, Start: 1}}))
+	}
+	_, err := m.Commit(t.Context(), 0, tx.Commit())
+	must.OK(t, err)
+
+	run("SET application_name = pg_dump", "")
+	run("SELECT string_agg(objoid::regclass::text, ',') FROM pg_description WHERE description ~ 'keys=suspended'",
+		`DataRow "idle"`)
+	run("SELECT string_agg(sequence::text, ',') FROM sequence_keys WHERE key ~ 'keys=suspended'", `DataRow "idle"`)
+}

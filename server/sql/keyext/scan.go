@@ -44,6 +44,8 @@ type Session interface {
 	RestoringDump() bool
 	// LoadsPgDump reports whether the script seems to be the output of pg_dump.
 	LoadsPgDump() bool
+	// Replicated returns the position that the Raft log stores for a sequence.
+	Replicated(seq engine.OID) engine.Position
 	// LoadIsIntact reports whether the session of a load still exists, or has finished the load.
 	LoadIsIntact(loader engine.Loader) (bool, error)
 	// KeyLoaded records that the running statement is inserting a row with the given key and value into one
@@ -64,6 +66,8 @@ type Reader struct {
 	sets     map[engine.OID]*counters.Set
 	// inUse caches the result of Sequences. It is nil before the first call.
 	inUse []*engine.Sequence
+	// intact caches the results of Session.LoadIsIntact, which may wait for another node.
+	intact map[engine.Loader]bool
 }
 
 // Counters returns the keys and requests of a sequence.
@@ -109,7 +113,7 @@ func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (engine.DumpedKeys,
 		return engine.DumpedKeys{}, err
 	}
 
-	lost, err := loadLostKeys(s, seq, set)
+	lost, err := r.loadLostKeys(s, seq, set)
 	return engine.DumpedKeys{
 		Present:   set.Len() > 0,
 		Suspended: missing.Keys != "" || lost,
@@ -119,7 +123,7 @@ func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (engine.DumpedKeys,
 
 // loadLostKeys reports whether a load that never set the position of a sequence may have lost its keys too. A dump
 // shows such a sequence as exhausted, but that does not stop the copy's calls with a key.
-func loadLostKeys(s Session, seq *engine.Sequence, set *counters.Set) (bool, error) {
+func (r *Reader) loadLostKeys(s Session, seq *engine.Sequence, set *counters.Set) (bool, error) {
 	db := s.Database()
 	u, _ := db.Unpositioned(seq.OID)
 	switch {
@@ -127,12 +131,24 @@ func loadLostKeys(s Session, seq *engine.Sequence, set *counters.Set) (bool, err
 		return false, nil
 	case !db.HasKeysExtension() && db.DumpedKeys(seq.OID) == engine.DumpedKeys{}:
 		return false, nil // Nothing suggests that the source had keys.
-	case u.Suspended || set.InUse(): // An interrupted load does not suspend keys that are in use.
-		return u.Suspended, nil
+	case u.Suspended:
+		return true, nil
+	case set.InUse() || s.Replicated(seq.OID).State.IsCalled:
+		return false, nil // An interrupted load does not suspend a sequence that is in use.
 	}
 
-	intact, err := s.LoadIsIntact(u.Loader)
-	return !intact, err
+	if _, known := r.intact[u.Loader]; !known {
+		intact, err := s.LoadIsIntact(u.Loader)
+		if err != nil {
+			return false, err
+		}
+		if r.intact == nil {
+			r.intact = map[engine.Loader]bool{}
+		}
+		r.intact[u.Loader] = intact
+	}
+
+	return !r.intact[u.Loader], nil
 }
 
 // Sequences returns the sequences that have keys or an offset, lack their keys, or on which a call with a key fails
