@@ -13,10 +13,10 @@ func MustNotBeLost(db *engine.Database, stmt parser.Statement, t *engine.Table) 
 }
 
 // ReloadKeysHint says how to end the suspensions after a failed load. Its query omits the sequences of other owners,
-// and those whose keys the dump cannot supply, because they are held here or were suspended in its source.
+// those that are held, whose keys may be outdated for another reason, and those whose keys a dump lacks.
 const ReloadKeysHint = "Fix the cause and load sequence_keys and sequence_requests again. Then run: " +
 	"SELECT seqd.resume_keys(sequence) FROM seqd.suspended_sequences JOIN pg_class c ON c.oid = sequence " +
-	"WHERE missing = 'keys' AND cause <> 'source_suspended' AND pg_has_role(relowner, 'USAGE');"
+	"WHERE cause IN ('lost_allocations', 'keys_unknown') AND pg_has_role(relowner, 'USAGE');"
 
 // MissingKeysWarning returns the warning that follows a failed load into a table of seqd_keys. The argument is false
 // if the suspension of the keys was not confirmed.

@@ -92,10 +92,13 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 	const (
 		create      = "CREATE EXTENSION seqd_keys\nCREATE SEQUENCE g WITH (keys = gapless)\n"
 		oneKey      = "INSERT INTO sequence_keys VALUES ('g', 'a', 5)\n"
+		failingKey  = "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n"
 		failingKeys = "COPY sequence_keys FROM stdin <= x => 42P01\n"
 		position    = "SELECT pg_catalog.setval('g', 1, false)\n"
 		present     = "COMMENT ON SEQUENCE g IS 'seqd_keys: keys=present'\n"
 		fromSource  = create + "COMMENT ON SEQUENCE g IS 'seqd_keys: keys=suspended'\n" + header + oneKey + position
+		onlyRequest = header + create + present + position + client +
+			"INSERT INTO sequence_requests VALUES ('g', 'a', 'r', 1)\n"
 	)
 
 	for name, load := range map[string]string{
@@ -103,11 +106,10 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 		"after some keys":           header + create + oneKey + unsupported,
 		"in the keys":               header + create + failingKeys,
 		"in the keys, data only":    create + header + failingKeys,
-		"at the second key":         create + header + oneKey + "INSERT INTO sequence_keys VALUES ('x', 'k', 2) => 42P01\n",
+		"at the second key":         create + header + oneKey + failingKey,
 		"from a suspended source":   fromSource,
 		"without the table of keys": create + header + position,
-		"with only a request": header + create + present + position + client +
-			"INSERT INTO sequence_requests VALUES ('g', 'a', 'r', 1)\n",
+		"with only a request":       onlyRequest,
 	} {
 		t.Run(name, func(t *testing.T) {
 			runScript(t, load+"SELECT 1"+client+announced+`1
@@ -128,12 +130,14 @@ func TestFailedLoadOfDeclaredKeys(t *testing.T) {
 	_, resumeKeys, _ := strings.Cut(dumprules.ReloadKeysHint, "run: ")
 	runScript(t, create+header+failingKeys+client+resumeKeys+" => t\nSELECT nextval('g', 'k', 'r') => 1")
 
-	// Loading the dump again cannot supply the keys that its source lacked.
-	runScript(t, fromSource+client+"SELECT seqd.resume_keys('g') => 55000\n"+resumeKeys+" => SELECT 0")
+	// Loading a dump again cannot supply the keys that it lacks.
+	for _, load := range []string{fromSource, onlyRequest} {
+		runScript(t, load+client+"SELECT seqd.resume_keys('g') => 55000\n"+resumeKeys+" => SELECT 0")
+	}
 }
 
-// TestDumpAfterFailedLoad checks that a dump announces the keys that a failed load may have lost. The exhausted position
-// in such a dump stops only the calls without a key.
+// TestDumpAfterFailedLoad checks that a dump announces the keys that a failed load may have lost. The exhausted
+// position in such a dump stops only the calls without a key.
 func TestDumpAfterFailedLoad(t *testing.T) {
 	const (
 		extension = "CREATE EXTENSION seqd_keys\n"

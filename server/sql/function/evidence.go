@@ -47,9 +47,10 @@ func (r *resumption) checkEvidence() error {
 
 	endsHold := missing.Position != "" && !r.onlyKeys
 	hasKeys := keys.Len() > 0
+	notInDump := missing.Keys == engine.KeysNotLoaded || missing.Keys == engine.SourceSuspended
 	reject := func(format, detail, remedy string) error {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, r.seq.Name).WithDetail("%s", detail).
-			WithHint("%s %s", remedy, r.skipHint(endsHold, hasKeys || missing.Keys == engine.KeysNotLoaded))
+			WithHint("%s %s", remedy, r.skipHint(endsHold, hasKeys || notInDump))
 	}
 	changesKeys := func(c engine.ChangeKeys) bool { return c.Sequence == r.seq.OID }
 
@@ -57,8 +58,8 @@ func (r *resumption) checkEvidence() error {
 
 	// The option keys makes the ordinary counter unusable, so only keys are evidence. Committed ones count only after a
 	// restore, because a load may have left them incomplete. seqd.resume_keys follows a second load of the dump, which
-	// supplies the keys unless its source lacked them too.
-	afterReload := r.onlyKeys && missing.Keys != engine.SourceSuspended
+	// supplies the keys unless the dump lacks them.
+	afterReload := r.onlyKeys && !notInDump
 	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !afterReload
 
 	switch {
@@ -71,8 +72,8 @@ func (r *resumption) checkEvidence() error {
 		return reject("cannot resume sequence \"%s\", because this transaction has not loaded its keys",
 			"A missing key would start again at START, and repeat the values that it has returned.",
 			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and call seqd.resume in the same transaction.")
-	case missing.Keys == engine.KeysNotLoaded && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
-		return reject("cannot resume sequence \"%s\" without the keys that it had when it was dumped",
+	case notInDump && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
+		return reject("cannot resume sequence \"%s\" without the keys that its dump lacks",
 			"Every key would start again at START, and repeat the values that the source has returned.",
 			"Insert the keys into sequence_keys, and try again.")
 	case missing.Position == engine.PositionNotLoaded && endsHold && r.isAtStart():
@@ -141,7 +142,7 @@ func (r *resumption) skipHint(endsHold, hasKeys bool) string {
 
 	period := "at any time" // A dump has left the position or the keys at their start.
 	if r.isOnlyHeld() {
-		period = "since the data was saved"
+		period = "since the data was saved, or at any time if a load of its keys had failed"
 	}
 
 	return fmt.Sprintf("To skip values instead, choose %s can have returned or skipped %s. "+

@@ -58,14 +58,15 @@ func TestHintsOfResume(t *testing.T) {
 		dump.expect("SELECT setval('public."+name+"', 1, false)", "")
 	}
 
-	c.expect("SELECT seqd.resume('skipped')", "without the keys that it had when it was dumped")
+	c.expect("SELECT seqd.resume('skipped')", "without the keys that its dump lacks")
+	c.expect("SELECT seqd.resume('source')", "without the keys that its dump lacks")
 	c.followHint("SELECT seqd.resume_keys('skipped')")
-	c.expect("INSERT INTO sequence_keys VALUES ('copied', 'k', 7)", "")
+	c.expect("INSERT INTO sequence_keys VALUES ('copied', 'k', 7), ('source', 'k', 4)", "")
 	for _, name := range []string{"copied", "unknown", "source"} {
 		c.followHint("SELECT nextval('" + name + "', 'k')")
 	}
 	c.expect("SELECT nextval('skipped'), nextval('skipped', 'k'), nextval('copied', 'k'), nextval('unknown', 'k'), "+
-		"nextval('source', 'k')", "[[1 11 8 1 1]]")
+		"nextval('source', 'k')", "[[1 11 8 1 5]]")
 }
 
 // A sequence without keys may have lost all of them, and the hint's key_skip of 0 would start each one again.
@@ -87,8 +88,8 @@ func TestHintOfResumeCountsFromFailedLoad(t *testing.T) {
 	c.server.Hold()
 
 	c.expect("SELECT seqd.resume('restored')", "since the data was saved")
-	c.expect("SELECT seqd.resume('s')", "at any time")
-	c.expect("SELECT seqd.resume('unpositioned')", "at any time")
+	c.expect("SELECT seqd.resume('s')", "skipped at any time")
+	c.expect("SELECT seqd.resume('unpositioned')", "skipped at any time")
 }
 
 func TestSkipAndKeySkip(t *testing.T) {
