@@ -57,7 +57,7 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.has_stale_keys", "SELECT seqd.has_stale_keys('s')", "f f f f f"},
 	{"seqd.doubts", "SELECT seqd.doubts('lost') = ''", "t t t t t"},
 	{"seqd.set_doubts", "SELECT seqd.set_doubts('lost', 'x')", "denied denied denied denied t"},
-	{"seqd.resume", "SELECT seqd.resume('lost')", "denied denied denied denied t"},
+	{"seqd.resume", "SELECT seqd.resume('lost', 0)", "denied denied denied denied t"},
 	{"seqd.resume_keys", "SELECT seqd.resume_keys('lost', 5)", "denied denied denied denied t"},
 	{"seqd.remove_key_offset", "SELECT seqd.remove_key_offset('s')", "denied denied denied denied f"},
 	{"seqd.on_hold", "SHOW seqd.on_hold", "off off off off off"},

@@ -14,7 +14,8 @@ func MustNotBeLost(db *engine.Database, stmt parser.Statement, t *engine.Table) 
 
 // ReloadKeysHint says how to end the suspensions after a failed load. Its query omits the sequences of other owners,
 // those that are held, whose keys may be outdated for another reason, and those whose keys a dump lacks.
-const ReloadKeysHint = "Fix the cause and load sequence_keys and sequence_requests again. Then run: " +
+const ReloadKeysHint = "Fix the cause and load sequence_keys and sequence_requests again. " +
+	"For the sequences that the next query omits, follow the hints in seqd.suspended_sequences. Then run: " +
 	"SELECT seqd.resume_keys(sequence) FROM seqd.suspended_sequences JOIN pg_class c ON c.oid = sequence " +
 	"WHERE cause IN ('lost_allocations', 'keys_unknown') AND pg_has_role(relowner, 'USAGE');"
 

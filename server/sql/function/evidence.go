@@ -62,6 +62,9 @@ func (r *resumption) checkEvidence() error {
 	afterReload := r.onlyKeys && !notInDump
 	needsKeys := r.seq.KeyUse() != engine.AnyCalls && !r.isNew() && !afterReload
 
+	// A suspended source may never have had keys, so a call that needs an advance is judged by that instead.
+	expectsKeys := notInDump && (missing.Keys == engine.KeysNotLoaded || !endsHold)
+
 	switch {
 	case r.s.Database().Doubts(r.seq.OID) != "":
 		return reject("cannot resume sequence \"%s\" without a skip",
@@ -72,7 +75,7 @@ func (r *resumption) checkEvidence() error {
 		return reject("cannot resume sequence \"%s\", because this transaction has not loaded its keys",
 			"A missing key would start again at START, and repeat the values that it has returned.",
 			"Run seqd advance --resume, or insert the last value of every key into sequence_keys and call seqd.resume in the same transaction.")
-	case notInDump && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
+	case expectsKeys && !hasKeys && !slices.ContainsFunc(tx.KeyChanges(), changesKeys):
 		return reject("cannot resume sequence \"%s\" without the keys that its dump lacks",
 			"Every key would start again at START, and repeat the values that the source has returned.",
 			"Insert the keys into sequence_keys, and try again.")

@@ -92,6 +92,20 @@ func TestHintOfResumeCountsFromFailedLoad(t *testing.T) {
 	c.expect("SELECT seqd.resume('unpositioned')", "skipped at any time")
 }
 
+// A sequence without keys follows the usual steps after a restore, even if its source's keys were suspended.
+func TestAdvanceEndsHoldOfSuspendedSource(t *testing.T) {
+	c, dump := start(t)
+	c.expect(setUp+"; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=suspended'", "")
+	dump.expect(dumpHeader, "")
+	dump.expect(setval, "")
+	c.server.Hold()
+
+	c.expect("SELECT seqd.resume('s')", "has not been advanced")
+	c.expect("SELECT seqd.resume_keys('s')", "without the keys that its dump lacks")
+	c.expect("SELECT seqd.advance('s', 7), seqd.resume('s')", "")
+	c.expect("SELECT nextval('s')", "[[8]]")
+}
+
 func TestSkipAndKeySkip(t *testing.T) {
 	for call, want := range map[string]string{
 		"seqd.resume('s', 0)":                                       "[[1 2 1]]",
