@@ -35,7 +35,7 @@ func TestAllLimitsAtOnce(t *testing.T) {
 		"512MiB": {512 << 20, []string{"--table-memory=32MiB", "--max-message-size=32MiB"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
+			dir := dirOnDisk(t)
 			n := startCapped(t, c.memory, dir, c.flags)
 			stopScraping := n.scrape()
 			defer stopScraping()
@@ -81,6 +81,15 @@ const (
 	// steps is the number of changes that fill a limit. Each is small enough for the reserve.
 	steps = 256
 )
+
+// dirOnDisk returns a temporary directory for the data of a server under a memory limit. TMPDIR may be a file system in
+// memory, whose files would count against that limit.
+func dirOnDisk(t *testing.T) string {
+	dir, err := os.MkdirTemp("/var/tmp", "seqd-test-")
+	must.OK(t, err)
+	t.Cleanup(func() { must.OK(t, os.RemoveAll(dir)) })
+	return dir
+}
 
 // cappedNode is a server under a memory limit.
 type cappedNode struct {

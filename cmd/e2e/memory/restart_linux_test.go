@@ -17,7 +17,7 @@ func TestFullNodeRestarts(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	const limit, rows = 128 << 20, 1200
-	opts := seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--table-memory", "100MiB"}}
+	opts := seqdserver.Options{DataDir: dirOnDisk(t), Args: []string{"--table-memory", "100MiB"}}
 
 	// Fill the node without a memory limit, which is faster.
 	first := seqdserver.ForTest(t, opts)
