@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/raftfsm/node/health"
 	"seqd/raftfsm/peer"
 )
 
@@ -179,25 +180,23 @@ func (n *Node) cancelOnNewLeader(ctx context.Context, id string, cancel func()) 
 	}
 }
 
-// answerProbe handles a probe from the node with the given ID.
-func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byte, error) {
-	r, err := peer.DecodeProbe(body)
-	if err != nil {
-		return nil, err
-	}
-
+// Probe tells a follower whether this node can serve it. See health.Fault.
+func (a admin) Probe(_ context.Context, r peer.ProbeRequest) (peer.ProbeReply, error) {
+	n := a.n
 	started := n.life.reached(stageStarted)
 	if started {
-		n.disks.Note(from, r.Disk)
+		n.disks.Note(r.From, r.Disk)
 	}
-	n.health.probes.receive(from)
+	n.health.probes.receive(r.From)
 
-	complaint, err := admin{n: n}.UnavailableReason(ctx)
-	if err != nil {
-		return nil, err
+	f := n.facts()
+	if !f.Started && f.Refusal == "" {
+		return peer.ProbeReply{}, errors.New("the node has not joined a cluster yet")
 	}
+
+	complaint := health.Fault(f).Detail
 	if !started { // An empty node may have the address of a leader that has lost its disk.
-		return peer.ProbeReply{Complaint: complaint}.Encode()
+		return peer.ProbeReply{Complaint: complaint}, nil
 	}
 
 	required, _ := n.caches.invalidations.last()
@@ -207,7 +206,7 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 		Required:      required,
 		Disk:          n.disks.Own(),
 		DiskDelay:     n.DiskDelay(),
-	}.Encode()
+	}, nil
 }
 
 // reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.

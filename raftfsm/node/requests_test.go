@@ -107,9 +107,9 @@ var adminCases = map[byte]adminCase{
 		index, err := c.Index(x.ctx)
 		return wantReply(index >= applied, err)
 	}},
-	peer.AdminUnavailableReason: {send: func(x *adminTrial, c *peer.AdminClient) error {
-		why, err := c.UnavailableReason(x.ctx)
-		return wantReply(why == "", err)
+	peer.AdminProbe: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		r, err := c.Probe(x.ctx, peer.ProbeRequest{})
+		return wantReply(r.Complaint == "", err)
 	}},
 	peer.AdminLeaderExit: {send: func(x *adminTrial, c *peer.AdminClient) error {
 		exit, err := c.LeaderExit(x.ctx)

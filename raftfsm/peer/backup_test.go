@@ -36,10 +36,6 @@ func TestBackupTransfer(t *testing.T) {
 	for _, want := range backupParts() {
 		server := listen(t, node("a"))
 		server.Handle(StreamAdmin, func(ctx context.Context, from Identity, kind byte, body []byte) ([]byte, error) {
-			if !bytes.Contains(body, []byte(`"raw":true`)) {
-				t.Errorf("release 1.1.0 would answer the request %s with JSON", body)
-			}
-
 			reply, err := AdminHandler(partNode{part: want})(ctx, from, kind, body)
 			if !bytes.HasSuffix(reply, want.Data) || len(reply) > len(want.Data)+100 {
 				t.Errorf("%d bytes of data were encoded as %.100q", len(want.Data), reply)
@@ -61,7 +57,7 @@ func TestBackupOfOldNodeNamesTheCause(t *testing.T) {
 	})
 
 	_, err := listen(t, node("b")).Admin(server.Addr()).Backup(soon(t), BackupRequest{})
-	if err == nil || !strings.Contains(err.Error(), "before 1.1.0") {
+	if err == nil || !strings.Contains(err.Error(), "before 2.0.0") {
 		t.Errorf("got %v, want an error about the node's release", err)
 	}
 }

@@ -107,7 +107,7 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	expect(waiter, "1", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'")
 }
 
-// TestActivityFormat checks that the rows of pg_stat_activity that a node of 1.1.0 sends can still be decoded.
+// TestActivityFormat checks that the rows of pg_stat_activity that a node of the previous release sends can still be decoded.
 func TestActivityFormat(t *testing.T) {
 	d := json.NewDecoder(strings.NewReader(
 		`{"PID":1,"Database":5,"Role":10,"Application":"a","Address":"192.0.2.1","Port":2,

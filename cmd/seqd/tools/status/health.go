@@ -91,9 +91,6 @@ func (v *View) Health(ctx context.Context, t *peer.Transport) Health {
 	var reason string
 	if v.Own != nil {
 		reason = v.Own.Detail
-	} else {
-		// Ignore the error, because the earliest releases do not support this request.
-		reason, _ = t.Admin(v.Address).UnavailableReason(ctx)
 	}
 
 	var confirmation error
