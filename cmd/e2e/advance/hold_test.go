@@ -107,35 +107,23 @@ const releaseWithoutDoubts = "05f2f0c15"
 
 func TestServerOfAnOldRelease(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.TakesLong)
+	testskip.Slow(t, testskip.NeedsRelease)
 
-	old := seqdserver.Options{Binary: seqdserver.ReleaseForTest(t, releaseWithoutDoubts), DataDir: t.TempDir()}
-	server := seqdserver.ForTest(t, old)
+	dir := t.TempDir()
+	old := seqdserver.ReleaseForTest(t, releaseWithoutDoubts)
+	server := seqdserver.ForTest(t, seqdserver.Options{Binary: old, DataDir: dir, Empty: true})
 	ids := tooltest.On(t, server, "postgres")
 	ids.Exec("CREATE SEQUENCE s")
 
 	shop := tableWith(t, "(5)")
-	tooltest.Seqd(t, 0, "advance", advanceFile(ids, shop, shop, plainEntry))
-	ids.WantNext(map[string]int64{"s": 6})
+	file := advanceFile(ids, shop, shop, plainEntry)
+	for _, args := range [][]string{{"advance", file}, {"advance", file, "--check"}, {"advance", file, "--resume"}} {
+		tooltest.WantLine(t, tooltest.Seqd(t, 2, args...), "error: ", "upgrade the server")
+	}
+	ids.WantNext(map[string]int64{"s": 1})
 
 	must.OK(t, server.Stop())
-	tooltest.Shell(t, old.DataDir, []string{old.Binary + " cluster recover --data-dir . --hold --yes --skip 0"})
-	ids = tooltest.On(t, seqdserver.ForTest(t, old), "postgres")
-	before := ids.Number("SELECT last_value FROM s")
-
-	file := advanceFile(ids, shop, shop, plainEntry)
-	tooltest.Seqd(t, 0, "advance", file, "--check")
-	shop.Exec("INSERT INTO t VALUES (9000)")
-	tooltest.Seqd(t, 1, "advance", file, "--check")
-
-	for _, args := range [][]string{{"advance", file, "--resume"}, {"advance", file}} {
-		out := tooltest.Seqd(t, 2, args...)
-		tooltest.WantLine(t, out, "error: ", "upgrade the server")
-		tooltest.WantLine(t, out, "Nothing was changed")
-	}
-
-	wantSuspended(ids, "nextval('s')")
-	if after := ids.Number("SELECT last_value FROM s"); after != before {
-		t.Errorf("the sequence has moved from %d to %d", before, after)
-	}
+	ids = tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: dir}), "postgres")
+	tooltest.Seqd(t, 0, "advance", advanceFile(ids, shop, shop, plainEntry))
+	ids.WantNext(map[string]int64{"s": 6})
 }
