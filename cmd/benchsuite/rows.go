@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -57,7 +56,7 @@ var rowLoads = []rowLoad{
 
 // rowLocks measures common uses of row locks, such as a job queue.
 func (s *suite) rowLocks() error {
-	servers, err := s.withRowLocks()
+	servers, err := s.start([]string{seqdDisk, before, postgres})
 	if err != nil {
 		return err
 	}
@@ -74,20 +73,6 @@ func (s *suite) rowLocks() error {
 	}
 
 	return nil
-}
-
-// withRowLocks returns the servers to compare. It omits the earlier build of seqd if that build lacks row locks.
-func (s *suite) withRowLocks() ([]*server, error) {
-	servers, err := s.start([]string{seqdDisk, before, postgres})
-	return slices.DeleteFunc(servers, func(v *server) bool {
-		const probe = "BEGIN; CREATE TABLE probe (i int); INSERT INTO probe VALUES (1); SELECT i FROM probe FOR UPDATE SKIP LOCKED; ROLLBACK"
-		lacks := v.name == before && execute(v.dsn(), probe) != nil
-		if lacks {
-			s.notes = append(s.notes,
-				"The build `before` does not support row locks, so it is omitted from the benchmarks that need them.")
-		}
-		return lacks
-	}), err
 }
 
 // rowClient runs a rowLoad, and counts the work that the tables show.
