@@ -5,8 +5,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Comparison makes a SetVal depend on the exact position of its sequence at the time when the command is applied. It
-// needs ComparisonFormat.
+// Comparison makes a SetVal depend on the exact position of its sequence at the time when the command is applied.
 type Comparison struct {
 	// From is the position that the proposer has read. The command fails with ErrMoved unless it is still the exact
 	// position, apart from its LogCount. It is ignored if Forward is set.

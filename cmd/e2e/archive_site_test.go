@@ -40,7 +40,7 @@ type archiveSite struct {
 type archiveNode struct {
 	*proc.Process
 	dir, sql, peer, admin string
-	binary                string // The path of a release of 1.x. Empty means the build under test.
+	binary                string // The path of an earlier release. Empty means the build under test.
 }
 
 func newArchiveSite(t *testing.T, nodes int) *archiveSite {
@@ -136,9 +136,6 @@ func (s *archiveSite) flagsOf(n *archiveNode, flags []string) []string {
 	for _, other := range s.nodes {
 		args = append(args, "--join", other.peer)
 	}
-	if n.binary != "" {
-		args = append(args, "--bootstrap-expect", fmt.Sprint(len(s.nodes)))
-	}
 
 	return args
 }
@@ -146,9 +143,7 @@ func (s *archiveSite) flagsOf(n *archiveNode, flags []string) []string {
 // create creates a cluster, and starts its nodes without waiting for them.
 func (s *archiveSite) create(flags ...string) {
 	s.t.Helper()
-	if n := s.nodes[0]; n.binary == "" { // The servers of 1.x create their cluster themselves.
-		s.expect(`^0 .*created cluster`, s.run(nil, append([]string{"init"}, s.flagsOf(n, flags)...)...))
-	}
+	s.expect(`^0 .*created cluster`, s.run(nil, append([]string{"init"}, s.flagsOf(s.nodes[0], flags)...)...))
 	s.restartAll(flags...)
 }
 
@@ -219,11 +214,15 @@ func (s *archiveSite) seqd(args ...string) string {
 	return s.run([]string{"SEQD_ARCHIVE=" + s.url}, args...)
 }
 
-// run runs a command with additional variables, and returns its exit status and its output, as in "0 healthy".
+// run runs a command of the first node's release with additional variables. It returns the exit status and the output,
+// as in "0 healthy".
 func (s *archiveSite) run(env []string, args ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 	cmd := seqdserver.Cmd(ctx, args...)
+	if len(s.nodes) > 0 {
+		cmd.Path = cmp.Or(s.nodes[0].binary, cmd.Path)
+	}
 	cmd.Env = append(cmd.Env, env...)
 	out, _ := cmd.CombinedOutput()
 	return s.public(fmt.Sprintf("%d %s", cmd.ProcessState.ExitCode(), out))
@@ -297,8 +296,8 @@ func (s *archiveSite) awaitWaiting(n *archiveNode, reason string) string {
 	return s.await(reason, n.Tail)
 }
 
-// archiveRestoreHint matches the ID of the lost cluster. The second flag is that of release 1.x.
-const archiveRestoreHint = `--(?:from-archive|archive-restore) (\w{26})`
+// archiveRestoreHint matches the ID of the lost cluster.
+const archiveRestoreHint = `--from-archive (\w{26})`
 
 // restore loses all disks, starts the nodes, and restores the archive beside the first of them.
 func (s *archiveSite) restore(flags ...string) {
@@ -310,12 +309,7 @@ func (s *archiveSite) restore(flags ...string) {
 		id = s.awaitWaiting(n, archiveRestoreHint)
 	}
 
-	if n := s.nodes[0]; n.binary == "" {
-		s.expect(`^0 .*restored cluster `+id, s.seqd("restore", "--data-dir", n.dir, "--from-archive", id))
-	} else {
-		s.restartAll(append(flags, "--archive-restore", id)...)
-	}
-
+	s.expect(`^0 .*restored cluster `+id, s.seqd("restore", "--data-dir", s.nodes[0].dir, "--from-archive", id))
 	s.allocate()
 	s.awaitAttached()
 }

@@ -26,7 +26,7 @@ const changeKeys = `
 	DELETE FROM sequence_keys WHERE key LIKE '%ROUND'`
 
 // upgradeWithKeys changes keys and request IDs after each step of an upgrade, with an old and with a new leader. The
-// releases hold UUIDs differently in memory, but must write the same snapshots and agree on when memory is full.
+// releases must write the same snapshots and agree on when memory is full.
 func upgradeWithKeys(t *testing.T, old string) {
 	c := startVotersWith(t, seqdserver.ClusterOptions{Binary: old})
 	sqltest.Run(t, c.DSN(0), sizingSchema)

@@ -5,18 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/sqltest"
-	"seqd/cmd/seqd/tools/proc"
 )
 
-// askEarlierRelease checks the requests that differ between this build and 1.0.0, in a cluster whose leader runs the
-// earlier release.
+// askEarlierRelease checks series of values and backups in a cluster whose leader runs the earlier release.
 func askEarlierRelease(t *testing.T, old string) {
 	const upgraded = 2
 
@@ -38,9 +35,10 @@ func askEarlierRelease(t *testing.T, old string) {
 		conns[0].Exec("SELECT " + newRequests + " FROM generate_series(1, 4000)")
 	}
 
+	both := []string{old, seqdserver.BinaryForTest(t)}
 	for _, node := range []int{0, upgraded} {
-		for _, binary := range []string{old, seqdserver.BinaryForTest(t)} {
-			checkBackup(t, binary, c.Peer(node))
+		for _, binary := range both {
+			checkBackup(t, binary, c.Peer(node), both)
 		}
 	}
 }
@@ -78,23 +76,20 @@ func seriesOutcomes(conn *sqltest.Conn, options string) string {
 	return outcomes.String()
 }
 
-// checkBackup takes a backup with the given binary, and lets this build verify it.
-func checkBackup(t *testing.T, binary, node string) {
+// checkBackup takes a backup with the given binary, and lets each of the readers verify it.
+func checkBackup(t *testing.T, binary, node string, readers []string) {
 	t.Helper()
 
 	dir := t.TempDir()
-	file := filepath.Join(dir, "backup")
-	backup := exec.CommandContext(t.Context(), binary, "backup", "--node", node, file)
-	backup.Env = proc.Environment()
-	if out, err := backup.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", backup, err, out)
-	}
+	runScript(t, dir, `"$BIN" backup backup --node `+node, "BIN="+binary)
 
-	info, err := os.Stat(file)
+	info, err := os.Stat(filepath.Join(dir, "backup"))
 	must.OK(t, err)
 	if info.Size() < 2<<20 {
 		t.Errorf("the backup has only %d bytes", info.Size())
 	}
 
-	seqdserver.RunForTest(t, "restore", "--dry-run", "--data-dir", filepath.Join(dir, "data"), file)
+	for _, reader := range readers {
+		runScript(t, dir, `"$BIN" restore backup --dry-run --data-dir data`, "BIN="+reader)
+	}
 }

@@ -361,8 +361,8 @@ func TestRepairsUnderLoad(t *testing.T) {
 	repairUnderLoad(t, []string{c.DSN(0), c.DSN(1), c.DSN(2)}, testskip.Rounds(t, 30, 400))
 }
 
-// repairUnderEarlierLeader is like TestRepairsUnderLoad, for upgraded followers of a leader of the earlier release.
-func repairUnderEarlierLeader(t *testing.T, old string) {
+// repairDuringUpgrade is like TestRepairsUnderLoad, for a leader of the earlier release with upgraded followers.
+func repairDuringUpgrade(t *testing.T, old string) {
 	c := startVotersWith(t, seqdserver.ClusterOptions{Binary: old})
 	for _, node := range []int{1, 2} {
 		c.UseBinary(node, "")
@@ -370,7 +370,7 @@ func repairUnderEarlierLeader(t *testing.T, old string) {
 	}
 
 	makeLeader(t, c, 0)
-	repairUnderLoad(t, []string{c.DSN(1), c.DSN(2)}, 30)
+	repairUnderLoad(t, []string{c.DSN(1), c.DSN(2), c.DSN(0)}, 30)
 }
 
 // repairUnderLoad runs repairs beside writers of each style on each node, and checks that no ID is stored twice.

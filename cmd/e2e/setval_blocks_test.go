@@ -19,7 +19,7 @@ func TestBlocksBySetval(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVoters(t)
-	load := startSetvalLoad(t, setvalSequences, setvalForms, c.DSN(0), c.DSN(1), c.DSN(2))
+	load := startSetvalLoad(t, c.DSN(0), c.DSN(1), c.DSN(2))
 	load.await()
 
 	leader, err := c.Leader()
@@ -46,7 +46,7 @@ func TestBlocksBySetvalWithArchive(t *testing.T) {
 		dsns = append(dsns, archiveDSN(n.sql))
 	}
 
-	load := startSetvalLoad(t, setvalSequences, setvalForms, dsns...)
+	load := startSetvalLoad(t, dsns...)
 	load.await()
 	load.final.Store(true)
 	s.restore(flags...)
@@ -59,13 +59,10 @@ func TestBlocksBySetvalWithArchive(t *testing.T) {
 	}
 }
 
-// upgradeWithBlocks takes the blocks that are atomic in the previous release, on all nodes and under a leader of each
-// release. The last upgrade switches the format under that load.
+// upgradeWithBlocks takes blocks on all nodes, under a leader of each release.
 func upgradeWithBlocks(t *testing.T, old string) {
 	c := startVotersWith(t, seqdserver.ClusterOptions{Binary: old})
-	sequences := slices.DeleteFunc(slices.Clone(setvalSequences), func(s setvalSequence) bool { return s.cached })
-	forms := slices.DeleteFunc(slices.Clone(setvalForms), func(f setvalForm) bool { return !f.atomic })
-	load := startSetvalLoad(t, sequences, forms, c.DSN(0), c.DSN(1), c.DSN(2))
+	load := startSetvalLoad(t, c.DSN(0), c.DSN(1), c.DSN(2))
 
 	upgrade := func(node int) {
 		c.UseBinary(node, "")

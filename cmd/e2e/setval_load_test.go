@@ -25,8 +25,7 @@ import (
 type setvalForm struct {
 	sql      string // The name of the sequence replaces #.
 	from, to int64
-	// atomic means that release 1.1.0 runs the form atomically unless the sequence is cached. It must then never have
-	// a conflict.
+	// atomic means that the form never has a conflict, unless the sequence is cached.
 	atomic bool
 	// harmless means that the form claims no values, and so never has a conflict on any sequence.
 	harmless bool
@@ -89,12 +88,12 @@ func (c setvalCall) query() string { return strings.ReplaceAll(c.sql, "#", c.seq
 func (c setvalCall) mayConflict() bool { return !c.harmless && (!c.atomic || c.sequence.cached) }
 
 // startSetvalLoad creates the sequences, and starts the clients. Each node has one DSN.
-func startSetvalLoad(t *testing.T, sequences []setvalSequence, forms []setvalForm, dsns ...string) *setvalLoad {
+func startSetvalLoad(t *testing.T, dsns ...string) *setvalLoad {
 	conn := sqltest.Connect(t, dsns[0])
 	defer conn.Close()
 
 	conn.Exec(setvalRoutines)
-	for _, s := range sequences {
+	for _, s := range setvalSequences {
 		conn.Exec("CREATE SEQUENCE " + s.name + " " + s.options)
 		conn.Exec("SELECT nextval($1) FROM generate_series(1, 5)", s.name) // A peek must stay within the bounds.
 	}
@@ -103,9 +102,9 @@ func startSetvalLoad(t *testing.T, sequences []setvalSequence, forms []setvalFor
 	var clients [][]setvalCall
 	for node := range dsns {
 		var plain []setvalCall
-		for _, s := range sequences {
+		for _, s := range setvalSequences {
 			var calls []setvalCall
-			for _, form := range forms {
+			for _, form := range setvalForms {
 				call := setvalCall{form, s, node}
 				calls = append(calls, call)
 				l.successes[call] = 0

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
@@ -19,6 +20,9 @@ import (
 
 // The server of release 1.1.0 creates a cluster in an empty directory. These tests check how this build starts on such
 // directories, and beside such servers.
+
+// olderRelease is the commit of 1.1.0, which cannot share a cluster with this build.
+const olderRelease = "05f2f0c15"
 
 // thisBuild selects the binary under test in installation.launch.
 const thisBuild = ""
@@ -75,7 +79,8 @@ func (n *installation) wantRefusal(text string) {
 		if err == nil {
 			n.t.Fatalf("the server on %s accepts clients", n.dir)
 		}
-		return sqltest.Code(err) == "57P03" && strings.Contains(err.Error(), text)
+		refusal, ok := errors.AsType[*pgconn.PgError](err)
+		return ok && refusal.Code == "57P03" && strings.Contains(refusal.Message+" "+refusal.Detail, text)
 	})
 }
 
@@ -110,15 +115,16 @@ func (n *installation) wantIDs(want storedIDs) {
 	}
 }
 
-func previousForTest(t *testing.T) string {
+// releaseForTest makes a test slow and parallel, and returns the binary of a release.
+func releaseForTest(t *testing.T, commit string) string {
 	t.Parallel()
 	testskip.Slow(t, testskip.NeedsRelease)
-	return seqdserver.ReleaseForTest(t, previousRelease)
+	return seqdserver.ReleaseForTest(t, commit)
 }
 
 // TestUpgradeOfBlankCluster upgrades a standalone server on which nothing was ever created.
 func TestUpgradeOfBlankCluster(t *testing.T) {
-	old := previousForTest(t)
+	old := releaseForTest(t, olderRelease)
 
 	for name, upgrade := range map[string]func(*installation){
 		"init before the start": func(n *installation) {
@@ -169,7 +175,7 @@ func TestUpgradeOfBlankCluster(t *testing.T) {
 
 // TestUpgradeOfAlmostBlankCluster upgrades standalone servers that have no sequence, but have been used.
 func TestUpgradeOfAlmostBlankCluster(t *testing.T) {
-	old := previousForTest(t)
+	old := releaseForTest(t, olderRelease)
 
 	for _, sql := range []string{
 		"BEGIN; CREATE SEQUENCE s; COMMIT; SELECT nextval('s'); DROP SEQUENCE s",
@@ -192,163 +198,10 @@ func TestUpgradeOfAlmostBlankCluster(t *testing.T) {
 	}
 }
 
-// TestUpgradeKeepsSettings upgrades two nodes of a cluster that has the settings from the manual of 1.1.0. It then goes
-// back, and upgrades all nodes.
-func TestUpgradeKeepsSettings(t *testing.T) {
-	old := previousForTest(t)
-
-	nodes, join := newInstallations(t, 3)
-	flags := []string{join, "--bootstrap-expect=3"}
-	for _, n := range nodes {
-		n.launch(old, flags...)
-	}
-
-	var ids []storedIDs
-	for _, n := range nodes {
-		must.OK(t, n.AwaitReady())
-		ids = append(ids, n.ids())
-	}
-
-	awaitHealth(t, nodes[0].peer, 0, "healthy: all 3 nodes")
-	sqltest.Run(t, nodes[0].DSN(), "CREATE SEQUENCE s")
-	flags = append(flags, "--existing-cluster")
-	next := int64(1)
-
-	for _, binary := range []string{thisBuild, old} {
-		for i, n := range nodes[:2] {
-			must.OK(t, n.Stop())
-			n.serve(binary, flags...)
-			n.wantIDs(ids[i])
-			awaitHealth(t, n.peer, 0, "healthy: all 3 nodes")
-			next = n.nextFrom(next)
-		}
-	}
-
-	// The second upgrade stops all nodes first.
-	for _, n := range nodes {
-		must.OK(t, n.Stop())
-	}
-	for _, n := range nodes {
-		n.launch(thisBuild, flags...)
-	}
-
-	for i, n := range nodes {
-		must.OK(t, n.AwaitReady())
-		n.wantIDs(ids[i])
-		awaitHealth(t, n.peer, 0, "healthy: all 3 nodes")
-		next = n.nextFrom(next)
-	}
-}
-
-// TestGoingBackRaisesNoAlarm runs both releases in turn on one node of a cluster that has not switched. Release 1.1.0
-// does not renew the file by which this build recognizes a copy.
-func TestGoingBackRaisesNoAlarm(t *testing.T) {
-	old := previousForTest(t)
-
-	nodes, join := newInstallations(t, 3)
-	flags := []string{join, "--bootstrap-expect=3"}
-	for _, n := range nodes {
-		n.launch(old, flags...)
-	}
-
-	n := nodes[0]
-	must.OK(t, n.AwaitReady())
-	awaitHealth(t, n.peer, 0, "healthy: all 3 nodes")
-	sqltest.Run(t, n.DSN(), "CREATE SEQUENCE s")
-	ids := n.ids()
-	next := int64(1)
-
-	install := func(binary string) {
-		t.Helper()
-		n.serve(binary, append(flags, "--existing-cluster")...)
-		n.wantIDs(ids)
-		awaitHealth(t, n.peer, 0, "healthy: all 3 nodes")
-		next = n.nextFrom(next)
-		if alarm := copyAlarm.FindString(n.Tail()); alarm != "" {
-			t.Errorf("false alarm: %s", alarm)
-		}
-	}
-
-	for _, binary := range []string{thisBuild, old, thisBuild} {
-		must.OK(t, n.Stop())
-		install(binary)
-	}
-
-	for _, binary := range []string{old, thisBuild} {
-		seqdserver.RunForTest(t, "cluster", "snapshot", "--node", n.peer)
-		must.OK(t, n.Kill9())
-		install(binary)
-	}
-}
-
-var copyAlarm = regexp.MustCompile(`.*\b(WARN|ERROR)\b.*\b(copy|copied|original)\b.*`)
-
-// TestStandaloneServerCannotGoBack checks that release 1.1.0 rejects the directory of a standalone server that this
-// build has created or started, and leaves it usable.
-func TestStandaloneServerCannotGoBack(t *testing.T) {
-	old := previousForTest(t)
-
-	// The cluster is unused, but seqd init has created it, so it must not count as empty.
-	created := newInstallation(t)
-	seqdserver.RunForTest(t, "init", "--data-dir", created.dir, "--listen", created.addr)
-
-	upgraded := newInstallation(t)
-	upgraded.serve(old)
-	sqltest.Run(t, upgraded.DSN(), "CREATE SEQUENCE s")
-	must.OK(t, upgraded.Stop())
-	upgraded.serve(thisBuild)
-	must.OK(t, upgraded.Stop())
-
-	for _, n := range []*installation{created, upgraded} {
-		ids := n.ids()
-		n.launch(old, "--existing-cluster")
-		wantTooNew(t, n.AwaitReady())
-
-		n.serve(thisBuild, "--existing-cluster")
-		n.wantIDs(ids)
-		awaitHealth(t, n.peer, 0, "healthy")
-		if alarm := copyAlarm.FindString(n.Tail()); alarm != "" {
-			t.Errorf("false alarm: %s", alarm)
-		}
-	}
-}
-
-// TestEarlierNodesCreateNoCluster starts two empty nodes of 1.1.0 beside a waiting one. They would create a cluster as
-// soon as three nodes are running, if that node did not object.
-func TestEarlierNodesCreateNoCluster(t *testing.T) {
-	old := previousForTest(t)
-
-	nodes, join := newInstallations(t, 3)
-	for i, binary := range []string{old, old, thisBuild} { // In 1.1.0, the node with the lowest ID creates the cluster.
-		nodes[i].launch(binary, join, "--bootstrap-expect=3", "--node-id", seqdserver.NodeID(i))
-	}
-
-	waiting := nodes[2]
-	for _, n := range nodes[:2] {
-		n.wantRefusal("on the node at " + waiting.peer + " forbids a new cluster")
-	}
-	waiting.wantRefusal(waiting.dir + " is empty")
-
-	// The new cluster has the newest format, so the other nodes can join it only after an upgrade.
-	must.OK(t, waiting.Init())
-	for i, n := range nodes[:2] {
-		n.wantRefusal("supports only data formats up to 13")
-		must.OK(t, n.Stop())
-		n.launch(thisBuild, join, "--node-id", seqdserver.NodeID(i))
-	}
-
-	for _, n := range nodes {
-		must.OK(t, n.AwaitReady())
-		n.wantIDs(storedIDs{waiting.ids().Cluster, n.ids().Node})
-	}
-
-	awaitHealth(t, waiting.peer, 0, "healthy: all 3 nodes")
-}
-
 // TestGrowingBesideBlankNode gives --join to a standalone server with data. The other machine runs the blank cluster
 // that the package of 1.1.0 has created.
 func TestGrowingBesideBlankNode(t *testing.T) {
-	old := previousForTest(t)
+	old := releaseForTest(t, olderRelease)
 
 	nodes, join := newInstallations(t, 2)
 	used, blank := nodes[0], nodes[1]
@@ -370,7 +223,7 @@ func TestGrowingBesideBlankNode(t *testing.T) {
 	}
 
 	must.OK(t, blank.Stop())
-	// Release 1.1.0 cannot join, because the other server has switched. This build treats a blank directory as empty.
+	// This build treats a blank directory as empty.
 	blank.launch(thisBuild, join)
 	used.serve(thisBuild, join)
 	must.OK(t, blank.AwaitReady())

@@ -44,7 +44,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
           - name: backup
-            image: registry.example.org/seqd:2.0.0  # Replace with the servers' image.
+            image: registry.example.org/seqd:3.0.0  # Replace with the servers' image.
             workingDir: /var/lib/seqd
             command: [/bin/sh, -ec]
             args:

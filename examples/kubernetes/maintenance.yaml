@@ -19,7 +19,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
   - name: maintenance
-    image: registry.example.org/seqd:2.0.0  # Replace with the servers' image.
+    image: registry.example.org/seqd:3.0.0  # Replace with the servers' image.
     command: [/bin/sh, -c, "while sleep 3600; do :; done"]
     workingDir: /var/lib/seqd
     env:

@@ -77,7 +77,7 @@ spec:
       containers:
       - name: seqd
         # Replace with the image in your registry. Name a version, so that a restart never upgrades a pod.
-        image: registry.example.org/seqd:2.0.0
+        image: registry.example.org/seqd:3.0.0
         imagePullPolicy: IfNotPresent
         args: [serve]
         env:

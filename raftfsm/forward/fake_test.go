@@ -1,7 +1,6 @@
 package forward
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -33,7 +32,6 @@ type fakeCluster struct {
 	start  time.Time
 	ctx    context.Context
 	oid    atomic.Uint32
-	format atomic.Uint64 // The cluster's format; 0 means engine.NewestFormat.
 	// connect, if set, replaces the simulated connections.
 	connect func(from *fakeNode, addr string) Client
 	// executed is called once for every command, including rejected ones.
@@ -436,7 +434,7 @@ func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, tim
 }
 
 func (n *fakeNode) Silence() time.Duration   { return 0 }
-func (n *fakeNode) Format() uint64           { return cmp.Or(n.c.format.Load(), engine.NewestFormat) }
+func (n *fakeNode) Format() uint64           { return engine.NewestFormat }
 func (n *fakeNode) Health() peer.Health      { return peer.Health{} }
 func (n *fakeNode) Available() bool          { return true }
 func (n *fakeNode) DiskDelay() time.Duration { return 0 }

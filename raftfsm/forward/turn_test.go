@@ -101,7 +101,7 @@ func TestRoundTripRisesAtOnceAndFallsGradually(t *testing.T) {
 
 // Sessions on different nodes can have the same process ID.
 func TestTurnBelongsToOneSession(t *testing.T) {
-	onEachNode(t, engine.ComparisonFormat, func(t *testing.T, c *fakeCluster, s *Sequence) {
+	onEachNode(t, func(t *testing.T, c *fakeCluster, s *Sequence) {
 		namesake := s.at(t, c.nodes[2])
 		turn, err := s.Turn(t.Context(), 1, engine.TurnRead)
 		must.OK(t, err)

@@ -204,7 +204,7 @@ func TestOldNodeCannotJoin(t *testing.T) {
 	})
 }
 
-// Release 1.1.0 supports engine.BaseFormat, but does not switch to it while a member is down. An upgraded follower
+// Release 2.0.0 supports engine.BaseFormat, but does not switch to it while a member is down. An upgraded follower
 // cannot serve then, and must say so. The test then follows its hint.
 func TestFollowerWaitsForBaseFormat(t *testing.T) {
 	inVirtualTime(t, oldRelease, func(t *testing.T, x *testCluster) {

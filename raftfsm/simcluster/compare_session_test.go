@@ -102,10 +102,6 @@ func (s *session) run(ctx context.Context, q *seq, x statement) {
 		}
 	}
 
-	if s.process.server.Load().node.Format() < engine.ComparisonFormat {
-		return // The substitute is an unconditional setval, which can repeat values.
-	}
-
 	defer x.before(commitRequest)()
 	o := s.c.begin(s, compare, q)
 	o.state = swap.To

@@ -47,7 +47,7 @@ func logins(s *site) {
 	s.followHints()
 }
 
-// loginsAfterUpgrade upgrades a service with a bundle of 1.1.0, renews its certificates, and goes back.
+// loginsAfterUpgrade upgrades a service with a bundle of 1.1.0, and renews its certificates.
 func loginsAfterUpgrade(s *site) {
 	db1 := s.installRelease("1.1.0")
 	create, install := "seqd cert --bundle 192.0.2.1", "sudo seqd cert --install "+bundleFile
@@ -55,11 +55,12 @@ func loginsAfterUpgrade(s *site) {
 	for _, line := range []string{
 		create, install, "sudo systemctl restart seqd",
 		`psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`,
-		upgrade,
 	} {
 		s.enter(db1, line)
 	}
 
+	old := s.output(db1, "cat "+bundleFile)
+	s.enter(db1, upgrade)
 	s.expect(db1, "sudo seqd health", "healthy: …\n")
 	s.expect(db1, "stat -c '%a %U:%G' "+settings, protected+"\n")
 	s.expectLogins("", onSocket)
@@ -79,14 +80,9 @@ func loginsAfterUpgrade(s *site) {
 
 	s.expectLogins("secret", onSocket)
 
-	s.goBack()
-	s.expect(db1, "sudo seqd health", "healthy: …\n")
-	s.expectRemoteLogins()
-
-	s.output(db1, create)
-	old := s.output(db1, "cat "+bundleFile)
-
 	// A service with another group must still be able to read its settings after an upgrade.
+	db1 = s.installRelease("1.1.0")
+	s.enter(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create sequence orders"`)
 	db1.run(s.t, "sh", "-ec", `chown root:root $1; chmod 644 $1; cd /etc/systemd/system; mkdir seqd.service.d
 		printf '[Service]\nGroup=daemon\n' >seqd.service.d/override.conf
 		systemctl daemon-reload; systemctl reset-failed seqd`, "sh", settings)
@@ -105,22 +101,6 @@ func loginsAfterUpgrade(s *site) {
 
 	s.expectLogins("secret", onSocket)
 	s.expectRemoteLogins()
-}
-
-// goBack takes a standalone service back to the release that installRelease has installed, as the manual describes. It
-// ends the hold by hand, instead of with the manual's last command.
-func (s *site) goBack() {
-	steps := section(s.t, "docs/upgrading.md", "Going back")
-	for _, step := range steps[:len(steps)-1] {
-		for _, line := range step.Commands {
-			if strings.HasPrefix(line, "sudo dpkg ") {
-				line = "sudo " + dpkg + " --install earlier.deb"
-			}
-			s.enter(s.nodes[0], line)
-		}
-	}
-
-	s.endHold()
 }
 
 // expectLogins logs in to db1 as the superuser, with three OS users, on the socket and over TCP. Only the listed logins

@@ -45,6 +45,7 @@ func TestDebianPackage(t *testing.T) {
 
 		"production recipe":          production,
 		"upgrade from 1.1.0":         func(s *site) { upgradeService(s, "1.1.0") },
+		"upgrade and going back":     upgradeAndGoBack,
 		"logins after an upgrade":    loginsAfterUpgrade,
 		"upgrade of a blank cluster": upgradeBlank,
 	} {

@@ -2,7 +2,6 @@ package install
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,13 +17,16 @@ import (
 	"seqd/cmd/packaging/artifact"
 )
 
-// conffileReleases maps releases whose .deb has the settings as a conffile to their commits.
-var conffileReleases = map[string]string{"0.8.0": "26f1017f", "0.9.0": "aa11c7aa"}
+// releaseCommits maps the releases from which the tests upgrade to their commits. The .deb of 0.8.0 and 0.9.0 has the
+// settings as a conffile, and 1.1.0 is the last release whose service created its own cluster.
+var releaseCommits = map[string]string{
+	"0.8.0": "26f1017f",
+	"0.9.0": "aa11c7aa",
+	"1.1.0": "05f2f0c15",
+	"2.0.0": "017f10ae1",
+}
 
-// lastCreatingRelease is the commit of 1.1.0, the last release whose service created its own cluster.
-const lastCreatingRelease = "05f2f0c15"
-
-// earlierDeb returns the path of the .deb of one of conffileReleases. Building it takes minutes, so unless freshEnv is
+// earlierDeb returns the path of the .deb of a release with a conffile. Building it takes minutes, so unless freshEnv is
 // set, the result is a stand-in that has only the conffile. As in the real packages, its comments differ by release.
 func earlierDeb(t *testing.T, release string) string {
 	t.Helper()
@@ -49,12 +51,12 @@ func earlierDeb(t *testing.T, release string) string {
 	return file
 }
 
-// releasedDeb builds the .deb of 1.1.0 or one of conffileReleases from the Git history, and returns its path. The
+// releasedDeb builds the .deb of one of releaseCommits from the Git history, and returns its path. The
 // variable SEQD_RELEASE_<COMMIT> can name the release's binary.
 func releasedDeb(t *testing.T, release string) string {
 	t.Helper()
 
-	commit := cmp.Or(conffileReleases[release], lastCreatingRelease)
+	commit := releaseCommits[release]
 	sources, err := testenv.Tool("git", "-C", repository(t), "archive", commit).Output()
 	if err != nil {
 		testskip.Missing(t, testskip.History, fmt.Errorf("%w: commit %s: %w", seqdserver.ErrNoHistory, commit, err))

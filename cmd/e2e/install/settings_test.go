@@ -44,7 +44,7 @@ func testSettings(t *testing.T, deb string) {
 		"earlier release removed":        upgradeAfterRemoval,
 	}
 
-	for release := range conffileReleases {
+	for _, release := range []string{"0.8.0", "0.9.0"} {
 		mounts = append(mounts, mount{earlierDeb(t, release), "/" + release + ".deb"})
 		stories["upgrade from "+release+" unedited"] = func(s *system) { upgradeSettings(s, release, "true") }
 		stories["upgrade from "+release+" edited"] = func(s *system) { upgradeSettings(s, release, editSettings) }
@@ -311,8 +311,12 @@ func upgradeBlank(s *site) {
 
 // upgradeService takes a service that has a bundle from an earlier release to this one. The client needs the bundle's
 // settings to connect, and must never receive a duplicate.
-func upgradeService(s *site, release string) {
+func upgradeService(s *site, release string) *client {
 	db1 := s.installRelease(release)
+	if release >= "2.0.0" {
+		s.enter(db1, "sudo seqd init")
+	}
+
 	for _, line := range []string{
 		"seqd cert --bundle 192.0.2.1",
 		"sudo seqd cert --install seqd-tls/192.0.2.1.tar",
@@ -326,6 +330,26 @@ func upgradeService(s *site, release string) {
 	c := &client{site: s}
 	c.nextvalAt(1)
 
-	s.enter(db1, "sudo apt install ./dist/"+filepath.Base(s.deb))
+	s.installAsShown("Upgrade procedure", "./dist/"+filepath.Base(s.deb))
 	c.nextvalAt(1)
+	return c
+}
+
+// upgradeAndGoBack upgrades a service from the previous release, and installs that release again.
+func upgradeAndGoBack(s *site) {
+	const previous = "2.0.0"
+
+	c := upgradeService(s, previous)
+	s.installAsShown("Going back", "earlier.deb")
+	c.nextvalAt(1)
+
+	if status := s.output(s.nodes[0], "sudo seqd cluster status"); !strings.Contains(status, " "+previous+" ") {
+		s.t.Errorf("the service does not run %s:\n%s", previous, status)
+	}
+}
+
+// installAsShown installs a package on db1 with the command in a section of the upgrade page.
+func (s *site) installAsShown(heading, deb string) {
+	line := section(s.t, "docs/upgrading.md", heading)[0].Commands[0]
+	s.enter(s.nodes[0], line[:strings.LastIndexByte(line, ' ')+1]+deb)
 }

@@ -96,12 +96,6 @@ func TestSequenceLimitIsDocumented(t *testing.T) {
 			t.Errorf("docs/reference.md does not say %q", want)
 		}
 	}
-
-	formula := fmt.Sprintf("%d * n + %d * (n < %d ? n : %[3]d)",
-		each, engine.SequenceStateBytes(1)-each, engine.MaxSequenceUses)
-	if page, err := os.ReadFile("../../../docs/upgrading.md"); !strings.Contains(string(page), formula) {
-		t.Errorf("docs/upgrading.md does not compute %s (error: %v)", formula, err)
-	}
 }
 
 func TestStoredDataFits(t *testing.T) {

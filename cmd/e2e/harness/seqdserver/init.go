@@ -2,7 +2,6 @@ package seqdserver
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,9 +11,6 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// errNoInit reports that the binary belongs to a release whose server creates its own cluster.
-var errNoInit = errors.New("this release has no seqd init")
-
 // Init runs seqd init with the server's flags.
 func (s *Server) Init() error {
 	cmd, err := s.command("init")
@@ -23,15 +19,11 @@ func (s *Server) Init() error {
 	}
 
 	cmd.Env = proc.Environment()
-	out, err := cmd.CombinedOutput()
-	switch {
-	case err == nil:
-		return nil
-	case strings.Contains(string(out), `unknown command "init"`):
-		return errNoInit
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("seqd init: %w\n%s", err, out)
 	}
 
-	return fmt.Errorf("seqd init: %w\n%s", err, out)
+	return nil
 }
 
 // prepareFirstStart runs Init if the next start is the first one of a new cluster. It returns additional flags for that
@@ -43,9 +35,7 @@ func (s *Server) prepareFirstStart() (flags []string, err error) {
 		return nil, nil
 	}
 
-	if err := s.Init(); errors.Is(err, errNoInit) {
-		return nil, nil
-	} else if err != nil {
+	if err := s.Init(); err != nil {
 		return nil, err
 	}
 

@@ -3,7 +3,6 @@ package seqdserver
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,11 +17,7 @@ func SnapshotDisk(dir, snapshot string) error {
 	if err := errors.Join(os.CopyFS(snapshot, os.DirFS(dir)), os.Chmod(snapshot, 0o700)); err != nil {
 		return err
 	}
-	if err := os.Remove(filepath.Join(snapshot, "original")); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-
-	return nil // Release 1.x writes no such file.
+	return os.Remove(filepath.Join(snapshot, "original"))
 }
 
 // ProbeCopyCheck returns an error if seqd cannot detect the copy of a temporary directory, because it records no birth
