@@ -93,15 +93,14 @@ func (w *world) advanceOthers(db *database) (left []*kind) {
 	return left
 }
 
-// sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0. It
-// returns the kinds that the command has handled.
+// sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0.
 //
 // Sometimes a column has lost the sequence by which seqd sync finds it, as happens when an application moves to seqd.
 // If the command then fails, the operator creates that sequence and runs the command again.
-func (w *world) sync(db *database) []*kind {
+func (w *world) sync(db *database) {
 	simple := w.advanceOthers(db)
 	if len(simple) == 0 {
-		return nil
+		return
 	}
 
 	var except []string
@@ -141,8 +140,6 @@ func (w *world) sync(db *database) []*kind {
 	if err != nil {
 		w.giveUp(subject{db: db}, "%v", err)
 	}
-
-	return simple
 }
 
 // store creates a table in PostgreSQL that holds the IDs of a lineage.

@@ -49,21 +49,6 @@ func (w *world) mustNotResume(about subject) {
 	}
 }
 
-// restoreAndSync restores a backup with a skip that is too small, so that only seqd sync prevents the duplicates of the
-// sequences that it supports.
-func (w *world) restoreAndSync() {
-	w.beginHold(w.restoreBackup, w.useAll, "--skip", "1")
-	for _, db := range w.databases {
-		for _, k := range w.sync(db) {
-			w.resumeAsItIs(subject{db, k})
-		}
-	}
-
-	w.useAll()
-	w.repair(w.databases...)
-	w.endHold()
-}
-
 // endHold ends a hold whose sequences have been resumed, except for those that are no longer checked.
 func (w *world) endHold() {
 	for _, about := range w.subjects() {

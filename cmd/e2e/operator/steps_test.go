@@ -45,7 +45,6 @@ var steps = []step{
 
 	{name: "sync", take: (*world).syncRunningCluster},
 	{name: "restore", take: func(w *world) { w.advanceByHand(w.restoreBackup) }},
-	{name: "restore-sync", take: (*world).restoreAndSync},
 	{name: "recover", take: func(w *world) { w.advanceByHand(w.recoverNode) }},
 	{name: "restore-advance", take: func(w *world) { w.holdAndAdvance(w.restoreBackup) }},
 	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) }, optional: true},

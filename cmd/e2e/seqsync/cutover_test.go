@@ -137,8 +137,6 @@ func TestKeys(t *testing.T) {
 		"failed", "CREATE EXTENSION seqd_keys")
 	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, keysSchema+"ALTER SEQUENCE invoices MAXVALUE 10"), 1),
 		"failed", "no value within the target's bounds")
-	tooltest.WantLine(t, tooltest.Sync(restoredSeqd(t, keysSchema), tooltest.InSeqd(t, keysSchema), 2),
-		"unchecked", "suspended")
 }
 
 // TestKeysInPostgres connects as a role that is subject to the extension's row-level security.

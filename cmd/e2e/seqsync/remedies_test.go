@@ -237,51 +237,41 @@ func TestRemediesForKeys(t *testing.T) {
 	}
 }
 
-// TestRemediesAfterRestore follows each piece of advice that ends with --except. The shop stores the ID 5000 of
-// each sequence.
-func TestRemediesAfterRestore(t *testing.T) {
+// The target supplies the IDs that the shop stores, and the shop has no sequences that name their columns.
+func TestRemediesForUnpairedSequences(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, scramble+
-		`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
-CREATE TABLE t (ring int DEFAULT nextval('ring'), bounded int DEFAULT nextval('bounded'), hashed bigint UNIQUE DEFAULT scramble(nextval('hashed')));
-INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
+	shop := tooltest.InPostgres(t, storedIDs)
+	ids := tooltest.InSeqd(t, `CREATE SEQUENCE stored; CREATE SEQUENCE elsewhere;
+CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
+CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled'`)
 
-	ids := restoredSeqd(t, "CREATE SEQUENCE unpaired; CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded; CREATE SEQUENCE hashed")
-	out := tooltest.Sync(shop, ids, 2, "--dry-run")
-	for name, function := range map[string]string{
-		"unpaired": "seqd.advance",
-		"unowned":  "seqd.advance",
-		"ring":     "setval",
-		"bounded":  "seqd.advance",
-		"hashed":   "seqd.advance",
+	out := tooltest.Sync(shop, ids, 2)
+	for name, advice := range map[string]string{
+		"stored":    "--map NAME=public.stored",
+		"elsewhere": "seqd.advance,",
+		"events":    "seqd.advance,",
+		"tickets":   "seqd.advance_shuffled,",
 	} {
-		tooltest.WantLine(t, out, "unchecked public."+name+":", function+", and then use --except")
-		ids.Exec("SELECT " + function + "('" + name + "', 5000)")
+		tooltest.WantLine(t, out, "unchecked public."+name+":", advice, "and then use --except")
 	}
 
-	tooltest.Sync(shop, ids, 0, "--except", "unpaired,unowned,ring,bounded,hashed")
-	ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences")
-	ids.WantNext(map[string]int64{"unpaired": 5001, "unowned": 5001, "ring": 5001, "bounded": 5001, "hashed": 5001})
+	shop.Exec("CREATE SEQUENCE named OWNED BY t.id")
+	ids.Exec("SELECT seqd.advance('elsewhere', 7000)")
+	tooltest.Sync(shop, ids, 0, "--map", "named=public.stored", "--except", "elsewhere,events,tickets")
+	ids.WantNext(map[string]int64{"stored": 5001, "elsewhere": 7001})
 }
 
-// TestRemediesForLostKeys makes a restored node the target, and then the source.
-func TestRemediesForLostKeys(t *testing.T) {
+// The source's restore has ended with a skip for the keys that it may have lost.
+func TestRemedyForKeyOffset(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, "SELECT")
 	next := tooltest.InSeqd(t, keysSchema)
 	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
-	announced := tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'")
-	announced.Exec("SET check_function_bodies = off; SELECT setval('invoices', 1)") // A dump that lacks the keys.
-	wantAdvice(shop, announced, "Load its keys if it has any, resume it")
-	wantAdvice(ids, next, "correct them, and resume the sequence")
-	ids.Exec("SELECT seqd.resume('invoices', skip => 10)")
-	wantAdvice(shop, ids, "Insert the last value of each key .* seqd.advance, and then use --except")
+	ids.Exec("SELECT seqd.resume('invoices', skip => 10); SELECT seqd.end_hold()")
 	wantAdvice(ids, next, "insert those keys there, and call seqd.remove_key_offset")
 	ids.Exec("INSERT INTO k.sequence_keys VALUES ('invoices', 'lost', 700)")
 	ids.Exec("SELECT seqd.advance('invoices', 900), seqd.remove_key_offset('invoices')")
-	tooltest.Sync(shop, ids, 0, "--except", "invoices")
 	tooltest.Sync(ids, next, 0)
 
 	if n := next.Number("SELECT k.nextval('invoices', 'lost')"); n != 701 {
@@ -289,6 +279,20 @@ func TestRemediesForLostKeys(t *testing.T) {
 	}
 
 	next.WantNext(map[string]int64{"invoices": 901})
+}
+
+func TestRemedyForSuspendedKeys(t *testing.T) {
+	t.Parallel()
+
+	other := tooltest.InSeqd(t, keysSchema)
+	announced := tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'")
+	announced.Exec("SET check_function_bodies = off; SELECT setval('invoices', 1)") // A dump that lacks the keys.
+	wantAdvice(tooltest.InPostgres(t, "SELECT"), announced, "Load its keys if it has any, resume it")
+	wantAdvice(announced, other, "correct them, and resume the sequence")
+
+	announced.Exec("RESET check_function_bodies; SELECT seqd.resume('invoices', skip => 0)")
+	tooltest.Sync(announced, other, 0)
+	tooltest.Sync(other, announced, 0)
 }
 
 func TestRemedyForCachedValues(t *testing.T) {

@@ -12,8 +12,7 @@
 //   - IDs in a table whose owner has no privilege on the sequence are not trusted. seqd sync fails if they are among
 //     the next 1,000 values.
 //   - Some IDs cannot be traced to the sequence, because a unique column's default transforms its values, or the
-//     default is on a view of a table that does not count. seqd sync then trusts the source's position, except after a
-//     restore.
+//     default is on a view of a table that does not count. seqd sync then trusts the source's position.
 //
 // # Constraints
 //

@@ -12,8 +12,6 @@ import (
 type Unverified struct {
 	Column string // quoted for SQL
 	Why    string
-	// Risky reports whether the column can already hold a value that would make a later insert fail.
-	Risky bool
 }
 
 // String formats u as one human-readable line.
@@ -25,7 +23,7 @@ func (u Unverified) String() string {
 func (s *Sequence) Unverified() (all []Unverified) {
 	for _, c := range s.Columns {
 		if c.UsesSequence() && !c.HoldsValues() {
-			all = append(all, Unverified{c.String(), c.WhyNotSearchable(), c.mayBeUnique() && !c.Table.isEmpty()})
+			all = append(all, Unverified{c.String(), c.WhyNotSearchable()})
 		}
 	}
 
@@ -34,22 +32,11 @@ func (s *Sequence) Unverified() (all []Unverified) {
 			all = append(all, Unverified{
 				v.column,
 				fmt.Sprintf("it belongs to a view (ALTER SEQUENCE %s OWNED BY TABLE.COLUMN names the column that stores its values)", s),
-				true,
 			})
 		}
 	}
 
 	return all
-}
-
-// mayBeUnique reports whether a unique index contains c, or an expression that may depend on c. The indexes of
-// partitions and child tables are not read, so any of them may be such an index.
-func (c *Column) mayBeUnique() bool {
-	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
-		return i.Unique && (slices.Contains(i.Columns, c.Number) || slices.Contains(i.Columns, 0))
-	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool {
-		return r.indexes > len(c.Table.Indexes)
-	})
 }
 
 // MayRejectDuplicates reports whether an index of any kind can reject a row because of its value in c. Unlike
@@ -62,13 +49,6 @@ func (c *Column) MayRejectDuplicates() bool {
 			(unknown || slices.Contains(i.Columns, c.Number) || slices.Contains(i.inExpressions, c.Number))
 	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool {
 		return r.indexes > len(c.Table.Indexes)
-	})
-}
-
-// isEmpty reports whether t is known to have no rows.
-func (t *Table) isEmpty() bool {
-	return !slices.ContainsFunc(t.relation.family(), func(r *relation) bool {
-		return r.stored && (!r.measured || r.bytes > 0)
 	})
 }
 
