@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
@@ -287,12 +288,47 @@ func TestRemedyForSuspendedKeys(t *testing.T) {
 	other := tooltest.InSeqd(t, keysSchema)
 	announced := tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'")
 	announced.Exec("SET check_function_bodies = off; SELECT setval('invoices', 1)") // A dump that lacks the keys.
-	wantAdvice(tooltest.InPostgres(t, "SELECT"), announced, "Load its keys if it has any, resume it")
-	wantAdvice(announced, other, "correct them, and resume the sequence")
+	wantAdvice(tooltest.InPostgres(t, "SELECT"), announced, "suspended on the target. Follow its hint")
+	wantAdvice(announced, other, "suspended on the source, .* Follow its hint")
 
 	announced.Exec("RESET check_function_bodies; SELECT seqd.resume('invoices', skip => 0)")
 	tooltest.Sync(announced, other, 0)
 	tooltest.Sync(other, announced, 0)
+}
+
+// The load of a dump has failed between two positions, in a database without the extension seqd_keys.
+func TestRemedyForMissingPosition(t *testing.T) {
+	t.Parallel()
+
+	const schema = "CREATE SEQUENCE loaded; CREATE SEQUENCE missed"
+	ids := tooltest.InSeqd(t, "SELECT")
+	load := sqltest.Connect(t, ids.DSN())
+	for _, sql := range []string{
+		"SET standard_conforming_strings = on;",
+		"SET check_function_bodies = false;",
+		"SET client_min_messages = warning;",
+		"CREATE SEQUENCE loaded;",
+		"CREATE SEQUENCE missed;",
+		"SELECT pg_catalog.setval('public.loaded', 500, true);",
+	} {
+		load.Exec(sql)
+	}
+
+	load.WantCode("CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int)", "0A000")
+	load.Close()
+	ids.WantCode("SELECT nextval('missed')", "55000")
+
+	from := tooltest.InPostgres(t, schema+"; SELECT setval('loaded', 500), setval('missed', 700)")
+	to := tooltest.InPostgres(t, schema)
+	tooltest.WantLine(t, tooltest.Sync(ids, to, 2), "unchecked public.missed", "suspended on the source", "its hint")
+	tooltest.WantLine(t, tooltest.Sync(from, ids, 2), "unchecked public.missed", "suspended on the target", "its hint")
+	tooltest.Sync(ids, to, 0, "--only", "loaded")
+	tooltest.Sync(from, ids, 0, "--only", "loaded")
+
+	ids.Exec("SELECT seqd.advance('missed', 700); SELECT seqd.resume('missed', skip => 0)")
+	tooltest.Sync(from, ids, 0)
+	tooltest.Sync(ids, to, 0)
+	to.WantNext(map[string]int64{"loaded": 501, "missed": 701})
 }
 
 func TestRemedyForCachedValues(t *testing.T) {
