@@ -22,7 +22,6 @@ CREATE TABLE nested (id serial, v int) PARTITION BY LIST (v); CREATE TABLE n1 PA
 CREATE TABLE n2 PARTITION OF n1 FOR VALUES FROM (1) TO (500);
 CREATE TABLE granted (id serial); GRANT INSERT ON granted TO inserter;
 CREATE SEQUENCE foreign_seq; CREATE TABLE unusable (id int DEFAULT nextval('foreign_seq')); ALTER TABLE unusable OWNER TO inserter;
-CREATE SEQUENCE fed;
 CREATE SEQUENCE masked; CREATE TABLE masks (id bigint PRIMARY KEY DEFAULT (1::bigint << 40) | nextval('masked')); INSERT INTO masks VALUES (1099511627777);
 CREATE SEQUENCE viewed; CREATE TABLE base (id int PRIMARY KEY); CREATE VIEW v AS TABLE base; ALTER VIEW v ALTER id SET DEFAULT nextval('viewed');
 
@@ -40,9 +39,7 @@ INSERT INTO c VALUES (50);
 CREATE SEQUENCE ok_empty; CREATE TABLE e (id bigint PRIMARY KEY DEFAULT 1024 | nextval('ok_empty'));
 CREATE TABLE ok_viewed (id serial); CREATE VIEW w1 AS TABLE ok_viewed; CREATE VIEW w2 AS TABLE w1; ALTER VIEW w2 ALTER id SET DEFAULT nextval('ok_viewed_id_seq');
 CREATE TABLE ok_placeholder (id serial PRIMARY KEY); INSERT INTO ok_placeholder VALUES (7), (999999998), (999999999), (2147483647);
-CREATE SEQUENCE ok_down INCREMENT -1; CREATE TABLE d (id int PRIMARY KEY DEFAULT nextval('ok_down')); INSERT INTO d VALUES (-7), (-999999);
-ALTER SEQUENCE fed MAXVALUE 20000;
-COMMENT ON SEQUENCE fed IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"old"}';`
+CREATE SEQUENCE ok_down INCREMENT -1; CREATE TABLE d (id int PRIMARY KEY DEFAULT nextval('ok_down')); INSERT INTO d VALUES (-7), (-999999);`
 
 	// A problem that the source has too is only a note.
 	const unlimited = `;
@@ -50,7 +47,7 @@ DROP TABLE child, checked, parted, two_checked, two_keys, part_checked, nested; 
 CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE TABLE part_checked (id serial); CREATE TABLE nested (id serial)`
 
 	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS inserter; CREATE ROLE inserter LOGIN;"+schema+
-		"SELECT setval('parent_id_seq', 32700), setval('fed', 19500); GRANT USAGE ON granted_id_seq TO inserter")
+		"SELECT setval('parent_id_seq', 32700); GRANT USAGE ON granted_id_seq TO inserter")
 	to := tooltest.InPostgres(t, schema)
 	out := tooltest.Sync(from, to, 1, "--dry-run")
 	tooltest.WantLine(t, out, "note", "public.child.parent", "only 67 more")
@@ -72,7 +69,6 @@ CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE 
 
 	tooltest.WantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.granted_id_seq TO inserter")
 	tooltest.WantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
-	tooltest.WantLine(t, out, "failed", "public.fed", "only 500 values")
 	tooltest.WantLine(t, out, "note", "public.masks.id")
 	tooltest.WantLine(t, out, "note", "public.v.id", "OWNED BY")
 

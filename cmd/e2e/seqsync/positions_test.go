@@ -229,41 +229,30 @@ func TestTwoSourcesForOneTarget(t *testing.T) {
 	}
 }
 
-// TestRestoredSeqd uses a second database in seqd as the restored copy of the first.
-func TestRestoredSeqd(t *testing.T) {
+// TestTargetSuppliesIDs has a source whose sequences only name the columns that store the target's IDs.
+func TestTargetSuppliesIDs(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, `CREATE TABLE fed (id bigserial PRIMARY KEY); ALTER SEQUENCE fed_id_seq MAXVALUE 1000000;
-COMMENT ON SEQUENCE fed_id_seq IS 'seqd feed: {"first":1,"last":1000000,"start":1,"min":1,"max":9223372036854775807}'`)
-	blockEnd := shop.Number("SELECT max_value FROM pg_sequences")
-
-	shop.Exec(`
+	shop := tooltest.InPostgres(t, `
 CREATE TABLE orders (id bigint PRIMARY KEY); CREATE SEQUENCE orders_id_seq OWNED BY orders.id;
 INSERT INTO orders VALUES (5000000), (5000700)`)
 
-	restored := tooltest.InSeqd(t, "CREATE SEQUENCE fed_id_seq; CREATE SEQUENCE orders START 5000000")
-	tooltest.Sync(shop, restored, 0, "--map", "orders_id_seq=orders", "--margin", "10")
-	restored.WantNext(map[string]int64{"fed_id_seq": blockEnd + 11, "orders": 5000711})
+	ids := tooltest.InSeqd(t, "CREATE SEQUENCE orders START 5000000")
+	tooltest.Sync(shop, ids, 0, "--map", "orders_id_seq=orders", "--margin", "10")
+	ids.WantNext(map[string]int64{"orders": 5000711})
 
 	// An application allocated a block of IDs and did not use all of them.
 	shop.Exec("INSERT INTO orders VALUES (5100712)")
-	tooltest.WantLine(t, tooltest.Sync(shop, restored, 1, "--map", "orders_id_seq=orders"),
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 1, "--map", "orders_id_seq=orders"),
 		"failed", "gap of 100000", "raise --max-gap")
-	tooltest.Sync(shop, restored, 0, "--map", "orders_id_seq=orders", "--max-gap", "100000")
-	restored.WantNext(map[string]int64{"orders": 5100713})
+	tooltest.Sync(shop, ids, 0, "--map", "orders_id_seq=orders", "--max-gap", "100000")
+	ids.WantNext(map[string]int64{"orders": 5100713})
 
 	// The column was widened to bigint, but its unused sequence in PostgreSQL is still an integer.
 	shop.Exec("CREATE TABLE wide (id bigint PRIMARY KEY); CREATE SEQUENCE wide_id_seq AS integer OWNED BY wide.id; INSERT INTO wide VALUES (3000000007)")
-	restored.Exec("CREATE SEQUENCE wide_id_seq START 3000000000")
-	tooltest.Sync(shop, restored, 0, "--only", "wide_id_seq")
-	restored.WantNext(map[string]int64{"wide_id_seq": 3000000008})
-
-	// In the other direction, the fed sequence must stay in its block.
-	tooltest.WantLine(t, tooltest.Sync(restored, shop, 1, "--only", "fed_id_seq"),
-		"failed", "seqd feed limits the target")
-	if next := shop.Number("SELECT nextval('fed_id_seq')"); next > 2 {
-		t.Errorf("the fed sequence was moved to %d", next)
-	}
+	ids.Exec("CREATE SEQUENCE wide_id_seq START 3000000000")
+	tooltest.Sync(shop, ids, 0, "--only", "wide_id_seq")
+	ids.WantNext(map[string]int64{"wide_id_seq": 3000000008})
 }
 
 // BenchmarkSync measures a copy of 10,000 sequences. Each belongs to a table that has a primary key and one row.

@@ -26,7 +26,6 @@ const (
 	alter  = "ALTER SEQUENCE t_id_seq "
 	even   = serial + alter + "INCREMENT 2 RESTART 2; INSERT INTO t SELECT FROM generate_series(1, 50);"
 	farRow = used + "INSERT INTO t VALUES (500000);"
-	block  = alter + `MAXVALUE 2000; COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":1,"last":2000,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"x"}';`
 )
 
 var remedies = map[string]remedy{
@@ -164,34 +163,6 @@ func wantAdvice(from, to *tooltest.Database, advice string, flags ...string) *st
 	}
 
 	return strings.NewReplacer("$1", m[len(m)-1])
-}
-
-func TestRemediesForFedTarget(t *testing.T) {
-	t.Parallel()
-
-	for last, advice := range map[string]string{
-		"1500": "detach the target with",
-		"2500": `detach the target with "seqd return --shard" first`,
-	} {
-		from := tooltest.InPostgres(t, used+alter+"RESTART "+last)
-		to := tooltest.InPostgres(t, serial+block)
-		wantAdvice(from, to, advice)
-		tooltest.Seqd(t, 0, "return", "--shard", "1/1", "--to", to.DSN())
-		tooltest.Sync(from, to, 0)
-		wantNewIDs(from, to, "t", 1000)
-	}
-}
-
-// The IDs after the source's block can belong to another database.
-func TestRemedyForFedSource(t *testing.T) {
-	t.Parallel()
-
-	from := tooltest.InPostgres(t, used+block)
-	to := tooltest.InPostgres(t, serial)
-	wantAdvice(from, to, "detach the source")
-	tooltest.Seqd(t, 0, "return", "--shard", "1/1", "--to", from.DSN())
-	tooltest.Sync(from, to, 0)
-	wantNewIDs(from, to, "t", 1000)
 }
 
 func TestRemediesForLabeledSequences(t *testing.T) {
