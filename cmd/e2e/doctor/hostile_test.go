@@ -107,6 +107,10 @@ func (h hostileServer) reads() (report string) {
 	must.OK(h, json.Unmarshal([]byte(out), &reports))
 	var unread []string
 	for _, u := range reports[0].Unread {
+		if strings.HasPrefix(u, "public.noted: seqd feed has limited") {
+			continue
+		}
+
 		h.contains(u, "as a superuser", "run: seqd doctor 'host=", "dbname=shop user=watcher'")
 		name, _, _ := strings.Cut(u, ".id: ")
 		if !strings.HasPrefix(name, "function trap.atomic: ") {
@@ -272,6 +276,13 @@ func (h hostileServer) changedWhileWaiting() {
 
 // readOnlyRole follows the advice for unchecked tables. It also shows that the owner's functions do record their calls.
 func (h hostileServer) readOnlyRole(report string) {
+	// No role can check a fed sequence, so remove the marks that writes has left.
+	h.conn.Exec(`DO $$ DECLARE s regclass; BEGIN
+  FOR s IN SELECT seqrelid FROM pg_sequence WHERE obj_description(seqrelid, 'pg_class') LIKE 'seqd feed:%' LOOP
+    EXECUTE format('COMMENT ON SEQUENCE %s IS NULL', s);
+  END LOOP;
+END $$`)
+
 	h.conn.Exec(h.run("doctor", "--print-grants", "watcher", h.dsn))
 	_, dsn, _ := strings.Cut(report, "run: seqd doctor '")
 	dsn, _, _ = strings.Cut(dsn, "'")

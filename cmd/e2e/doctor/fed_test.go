@@ -1,0 +1,38 @@
+package doctor
+
+import "strings"
+
+// testFed has a fed sequence that is behind its table. The command must neither move it nor call it healthy.
+func testFed(p testDatabase) {
+	p.conn.Exec(`CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 5);
+ALTER SEQUENCE t_id_seq MAXVALUE 20000;
+COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1,"max":2147483647}'`)
+	p.contains(p.doctor(2), "1 sequence, ", "block: public.t_id_seq has 20000 values left",
+		`public.t_id_seq: seqd feed has limited the sequence to a block of values, so only that block was checked; run "seqd return --shard" first`)
+	p.doctor(2, "--skip", "block")
+	p.doctor(2, "--fix", "--yes")
+	p.expect("SELECT is_called FROM t_id_seq", "false")
+
+	// The finding takes its place among those of other sequences.
+	p.conn.Exec("SELECT setval('t_id_seq', 19000); CREATE TABLE u (id serial PRIMARY KEY); INSERT INTO u VALUES (1)")
+	out := p.doctor(1)
+	if _, rest, _ := strings.Cut(out, "critical  behind: public.u_id_seq"); !strings.Contains(rest, "warning   block:") {
+		p.Errorf("want the critical finding, and then the warning:\n%s", out)
+	}
+
+	p.contains(p.doctor(1, "--prometheus"), "seqd_doctor_block_used_ratio{", `sequence="public.t_id_seq"} 0.95`)
+	p.doctor(1, "--fix", "--yes")
+	if out, exit := run(p.T, "return", "--shard", "1/1", "--to", p.dsn); exit != 0 {
+		p.Fatalf("seqd return: exit code %d:\n%s", exit, out)
+	}
+
+	p.contains(p.doctor(0), "2 sequences, no findings")
+}
+
+// testFedLookalikes has a sequence with bounds and a comment, but no block.
+func testFedLookalikes(p testDatabase) {
+	p.conn.Exec(`CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (101);
+ALTER SEQUENCE t_id_seq MINVALUE 101 MAXVALUE 20000 START 101 RESTART;
+COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: not used for this table'`)
+	p.contains(p.doctor(0, "--fix", "--yes"), "fixed: public.t_id_seq (behind)", "Remaining: no findings")
+}
