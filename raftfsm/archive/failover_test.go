@@ -595,8 +595,8 @@ func TestDetachClosesEveryCopy(t *testing.T) {
 		x.failOver()
 		x.detach()
 		for _, host := range []*memstore.Faulty{x.a, x.b} {
-			if s, err := archive.Inspect(t.Context(), host); err != nil || !s.Closed {
-				t.Errorf("%s: %+v, %v", host.Target(), s, err)
+			if _, err := archive.Replay(t.Context(), host); err == nil || !strings.Contains(err.Error(), "detached") {
+				t.Errorf("%s: got %v, want the error for a closed archive", host.Target(), err)
 			}
 		}
 	})

@@ -37,9 +37,9 @@ func TestGoldenArchives(t *testing.T) {
 				s.config.Archive.Complete = true
 			}
 
-			summary, err := archive.Inspect(t.Context(), s.store)
+			archived, err := archive.Replay(t.Context(), s.store)
 			s.must(err)
-			s.config.Archive.Restore = summary.Cluster
+			s.config.Archive.Restore = archived.Header.Cluster
 			s.start().wantHold(false).wantKeys(4, 4)
 
 			if v := s.next(plain); v != margin+1 {

@@ -26,15 +26,6 @@ type State struct {
 	Decision hold.Decision // Whether a restore from the archive starts on hold.
 }
 
-// Summary describes an archive.
-type Summary struct {
-	Used     bool
-	Closed   bool
-	Complete bool
-	Cluster  string // The value for Options.Restore.
-	Age      time.Duration
-}
-
 // readNewest returns the newest copy on any primary. It needs no privilege to write.
 func readNewest(ctx context.Context, store Store) (view, candidate, error) {
 	v, err := survey(ctx, store, thoroughly, time.Now)
@@ -43,18 +34,6 @@ func readNewest(ctx context.Context, store Store) (view, candidate, error) {
 	}
 	c, err := v.newest(candidate.primary)
 	return v, c, err
-}
-
-// Inspect describes an archive without verifying it.
-func Inspect(ctx context.Context, store Store) (Summary, error) {
-	_, c, err := readNewest(ctx, store)
-	return Summary{
-		Used:     !c.empty(),
-		Closed:   c.stage == closed,
-		Complete: c.stage == restorable,
-		Cluster:  c.cluster,
-		Age:      c.Age,
-	}, err
 }
 
 // Replay returns the state that a restore would produce, but detached and without a hold. It only reads, and the

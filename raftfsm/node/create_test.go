@@ -19,9 +19,9 @@ import (
 // archivedID returns the ID of the cluster to which an archive belongs.
 func archivedID(t *testing.T, store archive.Store) string {
 	t.Helper()
-	summary, err := archive.Inspect(t.Context(), store)
+	archived, err := archive.Replay(t.Context(), store)
 	must(t, err)
-	return summary.Cluster
+	return archived.Header.Cluster
 }
 
 // restoreArchive does what seqd restore --from-archive does.

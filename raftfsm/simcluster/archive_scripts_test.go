@@ -39,11 +39,12 @@ func (g *generation) successor() *generation {
 
 // restoreID returns the ID that an empty node would ask for.
 func (g *generation) restoreID() string {
-	summary, err := archive.Inspect(context.Background(), g.parent.store.rows)
+	archived, err := archive.Replay(context.Background(), g.parent.store.rows)
 	if err != nil {
-		g.fail("the archive could not be inspected: %v", err)
+		g.fail("the archive could not be replayed: %v", err)
+		return ""
 	}
-	return summary.Cluster
+	return archived.Header.Cluster
 }
 
 // startRestored starts the nodes of a successor, and waits until they are ready.

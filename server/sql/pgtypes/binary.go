@@ -9,19 +9,9 @@ import (
 	"seqd/server/sql/meter"
 )
 
-// AppendBinary calls AppendBinaryIn with the UTF-8 encoding.
-func AppendBinary(dst []byte, typ OID, v Value) ([]byte, error) {
-	return AppendBinaryIn(nil, dst, typ, v)
-}
-
-// AppendBinaryIn appends v in the binary format of the type's send function. Strings are converted to the client
-// encoding enc; nil means UTF-8. As in PostgreSQL, a type without a send function fails with 42883
-// (undefined_function).
-func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte, error) {
-	return Default.AppendBinary(enc, dst, typ, v)
-}
-
-// AppendBinary is AppendBinaryIn with the limits of the style.
+// AppendBinary appends v in the binary format of the type's send function, within the limits of the style. Strings are
+// converted to the client encoding enc; nil means UTF-8. As in PostgreSQL, a type without a send function fails with
+// 42883 (undefined_function).
 func (s *Style) AppendBinary(enc *charset.Encoding, dst []byte, typ OID, v Value) (_ []byte, err error) {
 	if v.Size() < meter.ChunkSize {
 		return appendBinary(nil, enc, dst, typ, v)

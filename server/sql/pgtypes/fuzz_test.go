@@ -55,7 +55,7 @@ func FuzzParseText(f *testing.F) {
 			t.Fatalf("%s: %q is not equal to itself", Format(typ), s)
 		}
 
-		if b, err := AppendBinary(nil, typ, v); err == nil {
+		if b, err := Default.AppendBinary(nil, nil, typ, v); err == nil {
 			if _, err := ParseBinary(typ, b); err != nil && bytes.IndexByte([]byte(s), 0) < 0 && isUTF8Type(typ, s) {
 				t.Fatalf("%s: %q in binary is %x, which is not read: %v", Format(typ), s, b, err)
 			}
@@ -76,7 +76,7 @@ func FuzzParseBinary(f *testing.F) {
 	} {
 		for _, s := range []string{"1", "{1,2}", "2024-01-15"} {
 			if v, err := ParseText(typ, s); err == nil {
-				if b, err := AppendBinary(nil, typ, v); err == nil {
+				if b, err := Default.AppendBinary(nil, nil, typ, v); err == nil {
 					f.Add(typ, b)
 				}
 			}
@@ -90,7 +90,7 @@ func FuzzParseBinary(f *testing.F) {
 		}
 
 		_ = TextOf(typ, v)
-		if _, err := AppendBinary(nil, typ, v); err != nil {
+		if _, err := Default.AppendBinary(nil, nil, typ, v); err != nil {
 			t.Fatalf("%s: %x is read and not written: %v", Format(typ), b, err)
 		}
 		if Compare(typ, v, v) != 0 {

@@ -174,7 +174,7 @@ func here(t *testing.T, typ *Type, literal string) string {
 	}
 
 	text := string(AppendText(nil, typ.OID, v))
-	binary, err := AppendBinary(nil, typ.OID, v)
+	binary, err := Default.AppendBinary(nil, nil, typ.OID, v)
 	if err != nil {
 		return err.Error()
 	}

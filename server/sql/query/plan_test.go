@@ -299,7 +299,7 @@ func FuzzRun(f *testing.F) {
 			for i, c := range plan.Columns {
 				pgtypes.AppendText(nil, c.Type, row[i])
 				if !row[i].IsNull() {
-					_, _ = pgtypes.AppendBinary(nil, c.Type, row[i])
+					_, _ = pgtypes.Default.AppendBinary(nil, nil, c.Type, row[i])
 				}
 			}
 		}
