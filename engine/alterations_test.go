@@ -97,7 +97,7 @@ func TestOvertaking(t *testing.T) {
 
 		"shuffled": {func(s S) {
 			s.write(PutSequence{Move: MoveNone}, 10, func(seq *Sequence) {
-				seq.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues, Secret: [16]byte{1}}}
+				seq.Options = &LabelOptions{Values: ShuffledValues, Secret: [16]byte{1}}
 			})
 		}, repeats},
 

@@ -122,7 +122,7 @@ func (d *Database) dependentExpressions(oid OID, names func(string, OID) bool) (
 func (d *Database) dependentDomains(oid OID, names func(string, OID) bool) (list []dependent) {
 	for _, t := range d.DomainsUsing(oid) {
 		if names(t.Domain.Default, oid) {
-			list = append(list, dependent{Ref: Ref{Class: ClassType, OID: t.OID}})
+			list = append(list, dependent{Class: ClassType, OID: t.OID})
 			continue
 		}
 

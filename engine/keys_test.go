@@ -231,7 +231,7 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 		sqlstate.UniqueViolation:      func(tx *Tx) error { return tx.LoadRequest(s.seq(keyedA), "a", "r", 2, false) },
 		sqlstate.ObjectNotInPrerequisiteState: func(tx *Tx) error {
 			labeled := *s.seq(keyedA)
-			labeled.Options = &LabelOptions{ValueOptions: ValueOptions{Values: TimeValues}}
+			labeled.Options = &LabelOptions{Values: TimeValues}
 			return tx.SetOptions(&labeled, Position{})
 		},
 	} {

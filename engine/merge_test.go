@@ -134,7 +134,7 @@ func TestNewKindOfValuesConflicts(t *testing.T) {
 	s := newKeyStore(t)
 	for _, kind := range []ValueKind{TimeValues, ShuffledValues} {
 		w := &PutSequence{Sequence: *s.seq(keyedA), Expect: s.seq(keyedA).Version}
-		w.Sequence.Options = &LabelOptions{ValueOptions: ValueOptions{Values: kind}}
+		w.Sequence.Options = &LabelOptions{Values: kind}
 		c := &Commit{Database: PostgresDatabase, Writes: []Write{w}}
 		if !Conflicts(c, map[OID]Write{keyedA: w}, s.catalog, mergeSequences[0]) {
 			t.Errorf("a reservation may overtake a change to values of kind %v", kind)

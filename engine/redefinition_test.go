@@ -63,7 +63,7 @@ func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
 
 // An older format has no list, so every change of an object counts, but only up to the upgrade.
 func TestDefinedFallsBackToVersions(t *testing.T) {
-	db := &Database{DatabaseInfo: DatabaseInfo{OID: 5, Version: 3}}
+	db := &Database{OID: 5, Version: 3}
 	r := Redefinitions{Unlisted: 7}
 	for version, want := range map[uint64]uint64{1: 3, 7: 7, 8: 3} {
 		if got := r.Defined(db, ClassRelation, 20000, version); got != want {

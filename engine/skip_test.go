@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 
 	"seqd/engine/sequence"
@@ -53,10 +54,7 @@ func manySequences(t testing.TB, databases, n int) *Store {
 
 func TestSkipAll(t *testing.T) {
 	s := manySequences(t, 3, 100)
-	before := map[SequenceID]Position{}
-	for id, pos := range s.Positions {
-		before[id] = pos
-	}
+	before := maps.Collect(s.Positions)
 
 	old := s.Snapshot()
 	if r := s.Apply(77, &SkipAll{Steps: 1000}); r.Err != nil || len(r.Effects) != 0 {

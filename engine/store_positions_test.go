@@ -33,7 +33,7 @@ func TestSetValOfShuffledSequenceFails(t *testing.T) {
 	tx := s.begin()
 	oid := s.create(tx, "a")
 	shuffled := *find(tx, "a")
-	shuffled.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues}}
+	shuffled.Options = &LabelOptions{Values: ShuffledValues}
 	s.must(tx.SetOptions(&shuffled, Position{}))
 	s.commit(tx)
 	before := s.position(oid)

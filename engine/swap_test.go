@@ -23,7 +23,7 @@ func TestSwapPlan(t *testing.T) {
 	cached := func(s *Sequence) { s.Params.Cache = 2 }
 	perNode := func(s *Sequence) { s.Order = OrderNode }
 	offline := func(s *Sequence) { s.Options = &LabelOptions{Offline: 1} }
-	shuffled := func(s *Sequence) { s.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues}} }
+	shuffled := func(s *Sequence) { s.Options = &LabelOptions{Values: ShuffledValues} }
 
 	for name, test := range map[string]struct {
 		change func(*Sequence)

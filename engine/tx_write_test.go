@@ -108,7 +108,7 @@ func TestPutKeepsValues(t *testing.T) {
 	tx = s.begin()
 	larger, shuffled := *find(tx, "a"), *find(tx, "a")
 	larger.Params.Increment = 2
-	shuffled.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues}}
+	shuffled.Options = &LabelOptions{Values: ShuffledValues}
 
 	for _, next := range []*Sequence{&larger, &shuffled} {
 		s.wants(tx.Put(next), sqlstate.SerializationFailure, "concurrent update")

@@ -155,17 +155,17 @@ func TestLeaseAndMembersAreReplicated(t *testing.T) {
 	a := codec.Member{ID: "a", Address: "x:1", Version: 1, Voter: true}
 	b := codec.Member{ID: "b", Address: "x:2"}
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: b}})
-	s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "c"}}})
+	s.apply(codec.Entry{Member: &codec.PutMember{ID: "c"}})
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: a}})
 	before := capture(t, s.f)
 	want := persist(t, capture(t, s.f))
-	s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "c"}, Gone: true}})
+	s.apply(codec.Entry{Member: &codec.PutMember{ID: "c", Gone: true}})
 	b.Address = "x:3"
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: b}})
 	held := lease.Record{Holder: "a", Boot: "z", Term: 1, Millis: 1500}
 	s.apply(codec.Entry{Lease: &codec.Lease{Record: held, Asked: 3}})
 	// Rejected because of its term.
-	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Record: lease.Record{Holder: "b", Millis: 1}}})
+	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Holder: "b", Millis: 1}})
 
 	if !bytes.Equal(persist(t, before), want) {
 		t.Error("a snapshot changed after it was captured")

@@ -21,7 +21,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/lease"
 	"seqd/raftfsm/logtest"
 )
 
@@ -75,14 +74,14 @@ func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 			e.Request = codec.Request{Gateway: uint64(i % 3), Counter: uint64(1 + i/14), AckBelow: uint64(i / 28)}
 		case 3:
 			e.Lease = &codec.Lease{
-				Record: lease.Record{Holder: strconv.Itoa(i % 2), Term: e.Term, Millis: uint64(i % 4)},
-				Asked:  uint64(i),
+				Holder: strconv.Itoa(i % 2), Term: e.Term, Millis: uint64(i % 4),
+				Asked: uint64(i),
 			}
 		case 5:
 			e.Command = nil
 			e.Member = &codec.PutMember{
-				Member: codec.Member{ID: strconv.Itoa(i % 5), Version: uint64(i)},
-				Gone:   i%4 == 0,
+				ID: strconv.Itoa(i % 5), Version: uint64(i),
+				Gone: i%4 == 0,
 			}
 		}
 
@@ -270,7 +269,7 @@ func TestObserverGetsIndexAndTerm(t *testing.T) {
 	data, err := codec.EncodeEntry(codec.Entry{
 		Term:    3,
 		Command: &engine.Recheck{},
-		Lease:   &codec.Lease{Record: lease.Record{Holder: "a", Term: 3}},
+		Lease:   &codec.Lease{Holder: "a", Term: 3},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -350,7 +349,7 @@ func TestWaitApplied(t *testing.T) {
 // or I/O.
 func TestDeterministicImports(t *testing.T) {
 	banned := map[string]bool{}
-	for _, path := range strings.Fields(`time math/rand math/rand/v2 crypto/rand hash/maphash os os/exec net net/http
+	for path := range strings.FieldsSeq(`time math/rand math/rand/v2 crypto/rand hash/maphash os os/exec net net/http
 		log log/slog syscall runtime unsafe golang.org/x/sys/unix`) {
 		banned[path] = true
 	}

@@ -192,7 +192,7 @@ func TestCommitsOvertakeKeys(t *testing.T) {
 			pending := snapshots[i].(*snapshot).pending
 			e, _ := codec.DecodeEntry(l.Data)
 			if len(pending) > 0 && pending[len(pending)-1].index < l.Index &&
-				reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
+				reflect.TypeOf(e.Command) == reflect.TypeFor[*engine.Commit]() {
 				overtaken++
 			} else if i%8 != 0 {
 				continue

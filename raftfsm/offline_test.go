@@ -277,8 +277,8 @@ func TestRetryRepeatsOfflineWait(t *testing.T) {
 
 func TestRemovedMemberIsRecorded(t *testing.T) {
 	joinAndLeave := func(s *script) uint64 {
-		s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "b"}}})
-		return s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "b"}, Gone: true}}).Index
+		s.apply(codec.Entry{Member: &codec.PutMember{ID: "b"}})
+		return s.apply(codec.Entry{Member: &codec.PutMember{ID: "b", Gone: true}}).Index
 	}
 
 	old := newScript(t)
@@ -358,7 +358,7 @@ func offlineLogs(
 		case x < 4 && len(records) > 0:
 			e.OfflineConfirmed = []uint64{records[rng.IntN(len(records))].Index}
 		case x == 4:
-			e.Member = &codec.PutMember{Member: codec.Member{ID: "b"}, Gone: len(inOrder.Members()) > 0}
+			e.Member = &codec.PutMember{ID: "b", Gone: len(inOrder.Members()) > 0}
 		default:
 			e.Command = g.NextAt(index)
 		}

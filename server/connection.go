@@ -170,8 +170,7 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 // host and the given message.
 func (s *Server) logEnded(conn *wire.Conn, err error, message string) {
 	level := slog.LevelInfo
-	var refused *refusal
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[*refusal](err); ok {
 		level = slog.LevelDebug
 	}
 

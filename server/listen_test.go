@@ -79,7 +79,7 @@ func TestListenFamilies(t *testing.T) {
 	} {
 		_, port, _ := net.SplitHostPort(ports.AddrForTest(t))
 		var addresses []string
-		for _, a := range strings.Fields(tt.addresses) {
+		for a := range strings.FieldsSeq(tt.addresses) {
 			addresses = append(addresses, a+port)
 		}
 

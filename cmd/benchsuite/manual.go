@@ -94,10 +94,11 @@ const publishedHead = "| | seqd | PostgreSQL | Redis | etcd |\n|---|--:|--:|--:|
 
 // publishedTable returns the table for benchmarksPage, with the conditions of the run.
 func (s *suite) publishedTable() (string, error) {
-	text := s.conditions() + "\n\n" + publishedHead
+	var text strings.Builder
+	text.WriteString(s.conditions() + "\n\n" + publishedHead)
 	for _, r := range published {
 		if r.bench == "" {
-			text += "| " + r.label + " |||||\n"
+			text.WriteString("| " + r.label + " |||||\n")
 			continue
 		}
 
@@ -107,11 +108,11 @@ func (s *suite) publishedTable() (string, error) {
 				r.label, manualParts)
 		}
 
-		text += "| " + r.label + " | " +
-			strings.Join(cellsOf(m, []string{r.server, postgres, redisIn(m), etcd}, r.units), " | ") + " |\n"
+		text.WriteString("| " + r.label + " | " +
+			strings.Join(cellsOf(m, []string{r.server, postgres, redisIn(m), etcd}, r.units), " | ") + " |\n")
 	}
 
-	return text, nil
+	return text.String(), nil
 }
 
 // cellsOf formats the figures of the servers, and emphasizes clear winners. It marks the first cell with a dagger
@@ -185,7 +186,7 @@ func leads(m samples, server string, row []string, unit string) (hasRival bool) 
 // excerpt derives the table for README.md from the result of publishedTable.
 func excerpt(table string) string {
 	machine, _, _ := strings.Cut(table, "\n")
-	var rows string
+	var rows strings.Builder
 	for line := range strings.Lines(table) {
 		isSteadyHeadline := func(r publishedRow) bool {
 			figures, found := strings.CutPrefix(line, "| "+r.label+" |")
@@ -193,12 +194,12 @@ func excerpt(table string) string {
 		}
 
 		if slices.ContainsFunc(published, isSteadyHeadline) {
-			rows += line
+			rows.WriteString(line)
 		}
 	}
 
-	text := publishedHead + rows
-	if strings.Count(rows, " – |\n") == strings.Count(rows, "\n") { // No row with etcd is steady.
+	text := publishedHead + rows.String()
+	if strings.Count(rows.String(), " – |\n") == strings.Count(rows.String(), "\n") { // No row with etcd is steady.
 		text = lastCell.ReplaceAllString(text, "")
 	}
 	return machine + "\n\n" + text

@@ -131,7 +131,8 @@ func (s *suite) omit(note string) {
 
 // record stores the results of one round for the table and for benchstat.
 func (s *suite) record(m samples, bench, server string, figures map[string]float64) {
-	line := fmt.Sprintf("Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-"))
+	var line strings.Builder
+	line.WriteString(fmt.Sprintf("Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-")))
 	if s.results == nil {
 		s.results = map[string]samples{}
 	}
@@ -139,10 +140,10 @@ func (s *suite) record(m samples, bench, server string, figures map[string]float
 	s.results[bench] = m
 	for _, unit := range sortedKeys(figures) {
 		m.add(server, unit, figures[unit])
-		line += fmt.Sprintf(" %.6g %s", figures[unit], unit)
+		line.WriteString(fmt.Sprintf(" %.6g %s", figures[unit], unit))
 	}
 
-	s.lines = append(s.lines, line)
+	s.lines = append(s.lines, line.String())
 }
 
 func (s *suite) benchstat() string {

@@ -55,8 +55,8 @@ func (c clusterConsole) obey(node int, database string) {
 func TestClusterConsole(t *testing.T) {
 	t.Parallel()
 
-	c := clusterConsole{t: t, browser: browser.Start(t)}
-	c.Cluster = startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	c := clusterConsole{t: t, browser: browser.Start(t),
+		Cluster: startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})}
 	for _, n := range c.Nodes { // AdminAddr reads the end of the server log, so it must be called early.
 		if n.AdminAddr() == "" {
 			t.Fatal("the address of the admin port is unknown")

@@ -247,8 +247,7 @@ func (client *loadClient) nextval(conn *pgx.Conn) error {
 
 func (client *loadClient) fail(began time.Duration, err error) {
 	f := failure{node: client.node, began: began, end: client.load.now(), err: err}
-	var answer *pgconn.PgError
-	if errors.As(err, &answer) {
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
 		f.code = answer.Code
 	}
 	client.failures = append(client.failures, f)

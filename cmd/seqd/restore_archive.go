@@ -54,7 +54,7 @@ func createFromArchive(ctx context.Context, c *config.Restore, created *node.Cre
 	archived.Hold = c.Hold
 	archived.RestoreCommand = waiting.RestoreCommand(&config.Serve{
 		DataDir:      c.DataDir,
-		ClusterFlags: config.ClusterFlags{NodeID: c.NodeID},
+		NodeID:       c.NodeID,
 		ArchiveFlags: c.ArchiveFlags,
 	})
 

@@ -127,8 +127,8 @@ func TestInterruptNamesRunningTests(t *testing.T) {
 	var out strings.Builder
 	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
 	(&runner{out: newProgress(&out)}).interrupted(trial{
-		subject: &subject{program: program{pkg: "p"}},
-		result:  result{output: output, took: time.Minute},
+		subject: &subject{pkg: "p"},
+		output:  output, took: time.Minute,
 	})
 
 	got := out.String()

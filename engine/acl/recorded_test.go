@@ -277,7 +277,7 @@ func TestRecordedGrants(t *testing.T) {
 func parseAction(t *testing.T, f []string) (a action) {
 	t.Helper()
 
-	for _, g := range strings.Split(f[1], ",") {
+	for g := range strings.SplitSeq(f[1], ",") {
 		var oid OID
 		if _, err := fmt.Sscan(g, &oid); err != nil {
 			t.Fatal(err)

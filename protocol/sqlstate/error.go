@@ -135,8 +135,7 @@ func From(err error) *Error {
 		return e
 	}
 
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
 

@@ -64,8 +64,8 @@ func severityName(s sqlstate.Severity) string {
 // text truncates an error field at the first NUL byte. NUL terminates a field in the protocol, so the client would
 // parse the remainder as further fields.
 func text(s string) string {
-	if i := strings.IndexByte(s, 0); i >= 0 {
-		return s[:i]
+	if before, _, ok := strings.Cut(s, "\x00"); ok {
+		return before
 	}
 	return s
 }

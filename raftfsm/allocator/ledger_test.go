@@ -130,7 +130,7 @@ func TestOtherBreachesStopTheNode(t *testing.T) {
 		wantStop(t, invariant.WithinReservation, "the reservation ends at 1000", func(l *fakeLog, s *Sequence) {
 			s.mu.Lock()
 			timed := *s.def
-			timed.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues}}
+			timed.Options = &engine.LabelOptions{Values: engine.TimeValues}
 			s.define(&timed)
 			s.replicated.LastValue = 1000
 			s.ranges[0].Last = math.MaxInt64

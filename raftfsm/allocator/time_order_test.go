@@ -75,11 +75,10 @@ func withTimeOrder(t *testing.T, latency time.Duration, test func(*testing.T, *f
 func (l *fakeLog) createTimed(name string) *Sequence {
 	s := l.create(name, nil)
 	l.alter(s, &sequence.State{LastValue: 1}, func(def *engine.Sequence) {
-		def.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+		def.Options = &engine.LabelOptions{
 			Values:    engine.TimeValues,
 			TimeEpoch: testLayout.Epoch,
-			Shift:     testLayout.Shift,
-		}}
+			Shift:     testLayout.Shift}
 	})
 	return s
 }

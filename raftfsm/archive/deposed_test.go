@@ -55,7 +55,7 @@ func TestDeposedLeaderCausesNoFence(t *testing.T) {
 		began := time.Now()
 		now := func() time.Duration { return time.Since(began) }
 		a := archive.New(archive.Config{
-			Options: archive.Options{Store: memstore.New("here")},
+			Store:   memstore.New("here"),
 			Cluster: "c",
 			FSM:     l.fsm,
 			Logger:  slog.New(slog.DiscardHandler),

@@ -27,7 +27,7 @@ type Founder struct {
 
 // NewFounder returns a Founder for the cluster with the given new ID. The caller must call Close.
 func NewFounder(o Options, cluster string) *Founder {
-	return &Founder{chain: chain{Options: o}, cluster: cluster}
+	return &Founder{Options: o, cluster: cluster}
 }
 
 // Close abandons an unfinished attempt.

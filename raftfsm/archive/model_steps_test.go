@@ -128,17 +128,15 @@ func (p *modelProcess) log() {
 
 func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
 	g := grounds{
-		evidence: evidence{
-			decided:    true,
-			polled:     true,
-			verified:   p.verified || m.trustsDisk,
-			unreadable: !w.hasPrimary(),
-		},
-		phase:    p.phase,
-		leads:    true,
-		hasStore: true,
-		named:    true,
-		followed: p.followed,
+		decided:    true,
+		polled:     true,
+		verified:   p.verified || m.trustsDisk,
+		unreadable: !w.hasPrimary(),
+		phase:      p.phase,
+		leads:      true,
+		hasStore:   true,
+		named:      true,
+		followed:   p.followed,
 	}
 	limit := p.covered
 	if p.phase == attachment.Detached {
@@ -349,7 +347,7 @@ func (w *world) rehearse() bool {
 	l := modelLog{cluster: 1, mark: w.marks, index: host.tip.index + 1}
 	host.tip = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}
 	host.restarted = false
-	w.processes[1] = modelProcess{up: true, modelDisk: modelDisk{phase: attachment.Fenced}}
+	w.processes[1] = modelProcess{up: true, phase: attachment.Fenced}
 
 	return true
 }

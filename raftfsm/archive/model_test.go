@@ -120,16 +120,14 @@ func (w *world) view() (v view, ok bool) {
 
 		r := h.tip
 		c := candidate{
-			Copy: Copy{Place: Place{name(uint8(i)), originOf(h.timeline)}, Age: quietPeriod, Restarted: h.restarted},
-			header: header{
-				Link:    Link{Number: uint64(r.written)},
-				archive: "a",
-				cluster: name(r.cluster),
-				mark:    name(r.mark),
-				index:   uint64(r.index),
-				stage:   restorable,
-				stamp:   stamp{originOf(r.timeline), uint64(r.arrived), uint64(r.owed)},
-			},
+			Place: Place{name(uint8(i)), originOf(h.timeline)}, Age: quietPeriod, Restarted: h.restarted,
+			Number:  uint64(r.written),
+			archive: "a",
+			cluster: name(r.cluster),
+			mark:    name(r.mark),
+			index:   uint64(r.index),
+			stage:   restorable,
+			stamp:   stamp{originOf(r.timeline), uint64(r.arrived), uint64(r.owed)},
 			written: int64(r.written),
 		}
 
@@ -156,9 +154,9 @@ func (w *world) hasPrimary() bool {
 // history returns what a process knows. The parameter "paused" is true if Timeout has passed since its last append. It
 // has for an outdated process, because nobody reverts or replaces a cluster so quickly.
 func (m model) history(p *modelProcess, paused bool) history {
-	h := history{cluster: name(p.cluster), wrote: int64(p.wrote), followed: p.followed, named: true}
-	h.writing = p.followed && !p.outdated && !paused && !m.forgetsWriting
-	h.State = attachment.State{Phase: p.phase, ID: "a", Origin: originOf(p.timeline), Archived: uint64(p.archived)}
+	h := history{cluster: name(p.cluster), wrote: int64(p.wrote), followed: p.followed, named: true,
+		writing: p.followed && !p.outdated && !paused && !m.forgetsWriting,
+		State:   attachment.State{Phase: p.phase, ID: "a", Origin: originOf(p.timeline), Archived: uint64(p.archived)}}
 
 	if p.cluster == 1 {
 		h.Replaced = name(0)

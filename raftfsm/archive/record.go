@@ -136,7 +136,7 @@ func appendNumbers(b []byte, numbers []*uint64) []byte {
 
 // decode verifies a row, and returns its record, which shares the row's data.
 func decode(row Row) (record, error) {
-	r := record{header: header{Link: row.Link}}
+	r := record{Link: row.Link}
 	if linkOf(row.Number, row.Data) != row.Link || len(row.Data) <= len(r.previous) {
 		return record{}, errDamaged("record %d has a wrong checksum", row.Number)
 	}

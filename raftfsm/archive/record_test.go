@@ -9,17 +9,15 @@ import (
 
 func FuzzRecord(f *testing.F) {
 	r := record{
-		header: header{
-			archive:  "a",
-			cluster:  "c",
-			mark:     "m",
-			index:    9,
-			stage:    restorable,
-			base:     1,
-			baseSize: 300,
-			growth:   7,
-			stamp:    stamp{attachment.Origin{System: 1 << 62, Timeline: 2, Database: 3, Table: 4}, 5, 10},
-		},
+		archive:   "a",
+		cluster:   "c",
+		mark:      "m",
+		index:     9,
+		stage:     restorable,
+		base:      1,
+		baseSize:  300,
+		growth:    7,
+		stamp:     stamp{attachment.Origin{System: 1 << 62, Timeline: 2, Database: 3, Table: 4}, 5, 10},
 		snapshot:  2,
 		part:      []byte("part"),
 		fragments: []fragment{{index: 9, term: 2, offset: 3, rest: 4, data: []byte("entry")}},

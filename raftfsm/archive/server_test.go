@@ -186,8 +186,8 @@ func (s *server) populate() *server {
 			&engine.Put{Object: logtest.KeysExtension()},
 			put(plain, "plain", nil),
 			put(keyed, "keyed", nil),
-			put(timed, "timed", &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues,
-				Shift: shift}}),
+			put(timed, "timed", &engine.LabelOptions{Values: engine.TimeValues,
+				Shift: shift}),
 		},
 	})
 

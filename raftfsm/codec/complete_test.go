@@ -61,8 +61,8 @@ func (f fields) check(t *testing.T) {
 	t.Helper()
 
 	for typ, seen := range f {
-		for i := range typ.NumField() {
-			if name := typ.Field(i).Name; !seen[name] {
+		for field := range typ.Fields() {
+			if name := field.Name; !seen[name] {
 				t.Errorf("no test data sets %s.%s; check that the field is encoded", typ, name)
 			}
 		}

@@ -92,7 +92,7 @@ func (f *fake) ask(ctx context.Context, addr string, r peer.CompareRequest) (pee
 }
 
 func voters(ids string) (list []raft.Server) {
-	for _, id := range strings.Split(ids, "") {
+	for id := range strings.SplitSeq(ids, "") {
 		list = append(list, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	return list
@@ -199,7 +199,7 @@ func (f *fake) compact(at EntryID) {
 // newCluster returns nodes that have applied sampleLog. The nodes named in wrong have skipped an entry. The first node
 // can reach all others.
 func newCluster(t *testing.T, ids, wrong string) (nodes []*fake) {
-	for _, id := range strings.Split(ids, "") {
+	for id := range strings.SplitSeq(ids, "") {
 		applied := []uint64{1, 2, 3, 4}
 		if strings.Contains(wrong, id) {
 			applied = []uint64{1, 2, 4}

@@ -16,7 +16,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
-	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/memstore"
 	"seqd/raftfsm/logtest"
@@ -277,7 +276,7 @@ func outage(t *testing.T, store *cutStore) {
 
 	if store.hangs { // Otherwise the setval may not be proposed.
 		until(t, "the setval", func() bool { return leader.node.Sequence(changed.id).Epoch() != epoch })
-		list := []topUp{{id: changed.id, TopUp: allocator.TopUp{Target: 10}}}
+		list := []topUp{{id: changed.id, Target: 10}}
 		topUpOnLeader(ctx, leader.node, list)
 		wantCode(t, list[0].fetch.Err, sqlstate.QueryCanceled) // It has not waited until the archive is overdue.
 	}

@@ -22,7 +22,7 @@ func TestOfflineMessages(t *testing.T) {
 	a := offline.Reply{Ticket: 5, Granted: true, Index: 7, Rates: []offline.Rate{{ID: someID, PerSecond: 1 << 40}}}
 	lag := offline.Lag{Nodes: []string{"n1", "n2"}, Left: 75 * time.Minute}
 
-	asked := []topUp{{id: someID, TopUp: allocator.TopUp{Target: 1 << 40, Have: 3, Waiting: true}}}
+	asked := []topUp{{id: someID, Target: 1 << 40, Have: 3, Waiting: true}}
 	results := []topUp{
 		{limit: 4, fetch: allocator.Fetch{Block: block(9, 3, -2), Epoch: 8}},
 		{limit: 1},

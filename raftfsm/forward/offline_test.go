@@ -30,7 +30,7 @@ func (c *fakeCluster) createForOffline(t *testing.T, change func(*sequence.Param
 	for _, name := range c.names() {
 		e := codec.Entry{
 			Format: engine.NewestFormat,
-			Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}},
+			Member: &codec.PutMember{ID: name, Voter: true},
 		}
 		if _, err := c.nodes[0].log(e); err != nil {
 			t.Fatal(err)

@@ -40,8 +40,8 @@ func (g *Generator) keyCommand() engine.Command {
 			{Retain: 1},
 			{Retain: 3},
 			{Retain: engine.RetainForever},
-			{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: 22, TimeEpoch: -5}},
-			{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: g.seed()}},
+			{Values: engine.TimeValues, Shift: 22, TimeEpoch: -5},
+			{Values: engine.ShuffledValues, Secret: g.seed()},
 		}[g.rng.IntN(5)]
 		return &engine.Commit{
 			Database: engine.PostgresDatabase,

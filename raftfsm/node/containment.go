@@ -70,8 +70,7 @@ func (n *Node) confirmState(barrier containment.EntryID) bool {
 	defer cancel()
 
 	err := n.guard.Confirm(ctx, barrier)
-	var outvoted containment.Outvoted
-	if errors.As(err, &outvoted) {
+	if outvoted, ok := errors.AsType[containment.Outvoted](err); ok {
 		n.transfers.AwaitTarget(n.Term(), outvoted.By)
 		_ = n.transfer(barrier.Term, outvoted.By) // If this fails, the others hold an election.
 	}

@@ -359,7 +359,7 @@ func TestOutcomes(t *testing.T) {
 func ours() map[string]string {
 	list := map[string]string{}
 	buf := make([]byte, 1<<20)
-	for _, g := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
+	for g := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
 		if (strings.Contains(g, "seqd/raftfsm") || strings.Contains(g, "hashicorp/raft") ||
 			strings.Contains(g, "bbolt")) &&
 			!strings.Contains(g, "testing.tRunner(") {

@@ -105,7 +105,7 @@ func (n *Node) hasMemberRecord(id string) bool {
 
 // logRemoval deletes a member's record. Changes of offline sequences wait for that node until its lease has expired.
 func (n *Node) logRemoval(term uint64, id string) error {
-	_, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: codec.Member{ID: id}, Gone: true}},
+	_, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{ID: id, Gone: true}},
 		n.life.leaving())
 	return err
 }

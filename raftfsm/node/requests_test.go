@@ -164,11 +164,11 @@ var adminCases = map[byte]adminCase{
 	// A has left this term, so it must not let the sender judge it.
 	peer.AdminCompare: {send: func(x *adminTrial, c *peer.AdminClient) error {
 		reply, err := c.Compare(x.ctx, peer.CompareRequest{
-			Leader:      "B",
-			Term:        1,
-			Index:       1,
-			Fingerprint: peer.Fingerprint{Hash: 1},
-			Confirmed:   true,
+			Leader:    "B",
+			Term:      1,
+			Index:     1,
+			Hash:      1,
+			Confirmed: true,
 		})
 		return wantReply(reply.Fingerprint == nil && !reply.Differs, err)
 	}},

@@ -377,14 +377,14 @@ func (s *snapshots) Create(
 	})
 	return &sink{
 		disk: (*disk)(s),
-		snapshot: snapshot{meta: raft.SnapshotMeta{
+		meta: raft.SnapshotMeta{
 			Version:            version,
 			ID:                 fmt.Sprint(term, "-", index),
 			Index:              index,
 			Term:               term,
 			Configuration:      c,
 			ConfigurationIndex: at,
-		}},
+		},
 	}, nil
 }
 

@@ -98,7 +98,7 @@ func (p *puppet) enter(term uint64) {
 
 func (p *puppet) grant(candidate *puppet, term uint64, last entryID) {
 	p.answer(&raft.RequestVoteRequest{
-		RPCHeader:    raft.RPCHeader{ID: []byte(candidate.id)},
+		ID:           []byte(candidate.id),
 		Term:         term,
 		LastLogIndex: last.index,
 		LastLogTerm:  last.term,

@@ -344,17 +344,15 @@ func (s *session) make(ctx context.Context, q *seq) error {
 		Definition:  engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}},
 	})
 	if err == nil && q.timed {
-		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{
+		err = label(tx, oid, engine.LabelOptions{
 			Values:    engine.TimeValues,
 			TimeEpoch: simLayout.Epoch,
-			Shift:     simLayout.Shift,
-		}})
+			Shift:     simLayout.Shift})
 	}
 	if err == nil && q.shuffled {
-		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{
+		err = label(tx, oid, engine.LabelOptions{
 			Values: engine.ShuffledValues,
-			Secret: [16]byte{1},
-		}})
+			Secret: [16]byte{1}})
 	}
 	if err == nil && (q.offline != 0 || q.perNode) {
 		err = labelOffline(tx, oid, q.offline)

@@ -75,12 +75,12 @@ type timeTrial struct {
 var (
 	wrongClocks = timeTrial{
 		maxAhead: 5 * time.Second,
-		options:  options{adjust: timed, faults: append(allFaults(), fault{"clock", 30, (*nemesis).setClock})},
+		adjust:   timed, faults: append(allFaults(), fault{"clock", 30, (*nemesis).setClock}),
 	}
 	crashLoops = timeTrial{
 		maxAhead: 1100 * time.Millisecond,
 		exact:    true,
-		options:  options{adjust: hasty, faults: []fault{{"crash loop", 1, (*nemesis).crashLoop}}},
+		adjust:   hasty, faults: []fault{{"crash loop", 1, (*nemesis).crashLoop}},
 	}
 )
 

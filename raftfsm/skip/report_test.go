@@ -36,10 +36,9 @@ func TestReportMarksShuffledSequences(t *testing.T) {
 	tx := engine.Begin(s.Catalog(), first.Database, nil)
 	def, _ := tx.Database().SequenceByOID(first.Sequence)
 	next := *def
-	next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+	next.Options = &engine.LabelOptions{
 		Values: engine.ShuffledValues,
-		Secret: [16]byte{1},
-	}}
+		Secret: [16]byte{1}}
 
 	pos, _ := s.Position(first)
 	if err := tx.SetOptions(&next, pos); err != nil {

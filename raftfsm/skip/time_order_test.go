@@ -35,11 +35,10 @@ func TestTimeOrderedSequence(t *testing.T) {
 		tx := engine.Begin(s.Catalog(), first.Database, nil)
 		def, _ := tx.Database().SequenceByOID(first.Sequence)
 		next := *def
-		next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+		next.Options = &engine.LabelOptions{
 			Values:    engine.TimeValues,
 			TimeEpoch: layout.Epoch,
-			Shift:     layout.Shift,
-		}}
+			Shift:     layout.Shift}
 
 		pos, _ := s.Position(first)
 		if err := tx.SetOptions(&next, pos); err != nil {

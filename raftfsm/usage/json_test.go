@@ -6,12 +6,11 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/engine"
 )
 
 // TestCopyIsPlainJSON compares the two functions with encoding/json, which earlier releases use.
 func TestCopyIsPlainJSON(t *testing.T) {
-	rows := []*row{{At: 5, SequenceUse: engine.SequenceUse{Values: 7}}, {Serial: 9}}
+	rows := []*row{{At: 5, Values: 7}, {Serial: 9}}
 	for _, want := range []Copy{{Life: 1}, {
 		Cluster: "c",
 		Serial:  9,

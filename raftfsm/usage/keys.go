@@ -59,7 +59,7 @@ func (t *Table) countKeys(now int64) {
 			if !ok {
 				continue
 			}
-			e = t.add(&row{SequenceUse: engine.SequenceUse{ID: id, Position: pos, Since: now}, At: now})
+			e = t.add(&row{ID: id, Position: pos, Since: now, At: now})
 		}
 
 		t.changed(e)

@@ -265,7 +265,7 @@ func (t *Table) count(uses []allocator.Use) {
 			if u.Allocated <= 0 && len(u.Set) == 0 && !u.Expected {
 				continue
 			}
-			e = t.add(&row{SequenceUse: engine.SequenceUse{ID: u.ID, Since: now}, At: now})
+			e = t.add(&row{ID: u.ID, Since: now, At: now})
 		}
 
 		t.changed(e)
@@ -323,7 +323,7 @@ func (t *Table) Track(id engine.SequenceID, at engine.Position) bool {
 		return false
 	}
 
-	t.changed(t.add(&row{SequenceUse: engine.SequenceUse{ID: id, Position: at, Since: now}, At: now}))
+	t.changed(t.add(&row{ID: id, Position: at, Since: now, At: now}))
 	return true
 }
 

@@ -17,10 +17,10 @@ func TestLine(t *testing.T) {
 	} {
 		var b bytes.Buffer
 		log := Log{slog.New(newHandler(&b))}
-		log.Record(Event{Kind: LoginRefused, Actor: Actor{Role: "a\nb", Database: "\x1b[2J", Address: "192.0.2.1"}})
+		log.Record(Event{Kind: LoginRefused, Role: "a\nb", Database: "\x1b[2J", Address: "192.0.2.1"})
 		log.Record(Event{
-			Kind:  MovedBack,
-			Actor: Actor{Role: "joe", PID: 7},
+			Kind: MovedBack,
+			Role: "joe", PID: 7,
 			Change: Change{
 				Action: "setval",
 				Object: "sequence public.\"a\nb\"",
@@ -50,8 +50,8 @@ func TestLine(t *testing.T) {
 func TestConnectionStringAsDatabase(t *testing.T) {
 	var b bytes.Buffer
 	Log{slog.New(slog.NewTextHandler(&b, nil))}.Record(Event{
-		Kind:  LoginRefused,
-		Actor: Actor{Role: "joe", Database: "postgres://joe:Hunter2@h/db"},
+		Kind: LoginRefused,
+		Role: "joe", Database: "postgres://joe:Hunter2@h/db",
 	})
 	if !strings.Contains(b.String(), "database=postgres://joe:xxxxx@h/db") {
 		t.Errorf("the log has %s", &b)

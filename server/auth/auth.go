@@ -293,7 +293,7 @@ func (c *conversation) record(err error) {
 	c.cfg.Audit.Record(audit.Event{
 		Kind:    audit.LoginRefused,
 		Details: details,
-		Actor:   audit.Actor{Role: c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host()},
+		Role:    c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host(),
 	})
 }
 

@@ -290,8 +290,7 @@ func (r *running) outcome(a attempt) string {
 		return "in"
 	}
 
-	var e *pgconn.PgError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return e.Code + " " + e.Message
 	}
 

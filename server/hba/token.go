@@ -86,17 +86,17 @@ func (z *tokenizer) tokenize(file, content string) []line {
 	var lines []line
 	rest := content
 	for number := 1; rest != ""; {
-		text := ""
+		var text strings.Builder
 		count := 0
 		for more := true; more && rest != ""; count++ {
 			var part string
 			part, rest, _ = strings.Cut(rest, "\n")
 			part = strings.TrimRight(part, "\r")
 			part, more = strings.CutSuffix(part, `\`)
-			text += part
+			text.WriteString(part)
 		}
 
-		l := line{file: file, number: number, text: text}
+		l := line{file: file, number: number, text: text.String()}
 		z.split(file, &l)
 		if len(l.fields) > 0 || l.err != "" {
 			lines = append(lines, z.expand(l)...)

@@ -167,7 +167,7 @@ type offlineClient struct {
 }
 
 func (b *offlineMemory) connect(t *testing.T) offlineClient {
-	c := &rawScript{script: script{waits: true}}
+	c := &rawScript{waits: true}
 	s := open(t, b, &c.script)
 	s.conn = c
 	return offlineClient{t, c, s}

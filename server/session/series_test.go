@@ -29,7 +29,7 @@ func (f seriesForm) isArray() bool { return strings.Contains(f.sql, "array_agg")
 func (f seriesForm) bind(portal string, count int) messages {
 	counted := strings.NewReplacer("#", strconv.Itoa(count))
 	bind := &pgproto3.Bind{DestinationPortal: portal}
-	for _, arg := range strings.Fields(counted.Replace(f.args)) {
+	for arg := range strings.FieldsSeq(counted.Replace(f.args)) {
 		if arg == "NULL" {
 			bind.Parameters = append(bind.Parameters, nil)
 		} else {

@@ -34,11 +34,11 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 		reach(t.Key(), field, types, out)
 		reach(t.Elem(), field, types, out)
 	case reflect.Func:
-		for i := range t.NumIn() {
-			reach(t.In(i), field, types, out)
+		for in := range t.Ins() {
+			reach(in, field, types, out)
 		}
-		for i := range t.NumOut() {
-			reach(t.Out(i), field, types, out)
+		for out0 := range t.Outs() {
+			reach(out0, field, types, out)
 		}
 	case reflect.Interface:
 		for i := 0; ours && i < t.NumMethod(); i++ {

@@ -37,10 +37,10 @@ func TestSessions(t *testing.T) {
 	pipeline := sql(SQL{Script: []Statement{{"SELECT $1", number}}, Depth: 2})
 
 	redis := func() session {
-		return &redisSession{Redis: Redis{Command: []string{"INCR"}, Argument: number, Depth: 2}}
+		return &redisSession{Command: []string{"INCR"}, Argument: number, Depth: 2}
 	}
 
-	etcd := func() session { return &etcdSession{Etcd: Etcd{Key: number}} }
+	etcd := func() session { return &etcdSession{Key: number} }
 	put := "\x00\x00\x42\x01\x04\x00\x00\x00\x01" + firstHeaders + "\x00\x00\x0d\x00\x01\x00\x00\x00\x01" +
 		"\x00\x00\x00\x00\x08\x0a\x017\x12\x011\x20\x01"
 	trailers := frame(headersFrame, endHeaders|endStream, "status")
@@ -97,8 +97,8 @@ func TestVariedPipelines(t *testing.T) {
 	}
 
 	for _, s := range []session{
-		&sqlSession{SQL: SQL{Script: []Statement{{"SELECT $1", next}}, Depth: 3, Varied: true}},
-		&redisSession{Redis: Redis{Command: []string{"INCR"}, Argument: next, Depth: 3, Varied: true}},
+		&sqlSession{Script: []Statement{{"SELECT $1", next}}, Depth: 3, Varied: true},
+		&redisSession{Command: []string{"INCR"}, Argument: next, Depth: 3, Varied: true},
 	} {
 		arguments = 0
 		sent := string(s.begin(nil, Call{}))

@@ -2,6 +2,7 @@ package advance
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -66,9 +67,7 @@ CREATE TABLE py PARTITION OF p DEFAULT; INSERT INTO p TABLE t; INSERT INTO p SEL
 		"other_partition": "SELECT k, r, id FROM p WHERE k = 'y'",
 		"no_gap":          "SELECT k, r, id FROM f() WHERE r <> 'q'",
 	}
-	for name, query := range refused {
-		queries[name] = query
-	}
+	maps.Copy(queries, refused)
 
 	ids, file := gaplessFile(t, shop, queries)
 	writer := sqltest.Connect(t, shop.DSN())

@@ -88,11 +88,12 @@ func (p *report) add(r *round) error {
 
 // String formats the finding with the operations that show it.
 func (f finding) String() string {
-	text := fmt.Sprintf("\nFINDING %s: %s\n%s\n", f.checker, f.kind, f.detail)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("\nFINDING %s: %s\n%s\n", f.checker, f.kind, f.detail))
 	for _, o := range f.ops {
-		text += o.String()
+		text.WriteString(o.String())
 	}
-	return text
+	return text.String()
 }
 
 // save writes the findings, the whole history and the server logs of a round.

@@ -149,7 +149,7 @@ func java(name, classPath string, options ...string) []string {
 
 func hibernateJars() string {
 	list := []string{jdbc}
-	for _, name := range strings.Fields("hibernate-core dom4j slf4j-api slf4j-nop antlr commons-collections3 geronimo-jpa_2.0_spec geronimo-jta-1.2-spec hibernate-commons-annotations javassist") {
+	for name := range strings.FieldsSeq("hibernate-core dom4j slf4j-api slf4j-nop antlr commons-collections3 geronimo-jpa_2.0_spec geronimo-jta-1.2-spec hibernate-commons-annotations javassist") {
 		list = append(list, jars+name+".jar")
 	}
 	return strings.Join(list, ":")

@@ -30,7 +30,7 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 
 	before := state()
 	unchanged := func(after string) {
-		for _, line := range strings.Split(state(), "\n") {
+		for line := range strings.SplitSeq(state(), "\n") {
 			if !strings.Contains("\n"+before+"\n", "\n"+line+"\n") {
 				d.Errorf("after %s, the state of the server connection has changed: %s", after, line)
 			}

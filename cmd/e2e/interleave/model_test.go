@@ -67,7 +67,7 @@ func newObject(id string, f family) *object {
 		keys:      []string{"a"},
 		reached:   map[int64]int64{},
 		failures:  map[string]int{},
-		ledger:    ledger{touched: map[string]int{}, loaded: map[string]bool{}, imported: map[string]int64{}},
+		touched:   map[string]int{}, loaded: map[string]bool{}, imported: map[string]int64{},
 	}
 }
 

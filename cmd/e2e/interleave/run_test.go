@@ -51,7 +51,7 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))
 	cryptotest.SetGlobalRandom(t, seed) // Determines the generated secrets.
 	r := &run{
-		cluster:   cluster{t: t},
+		t:         t,
 		random:    rand.New(rand.NewPCG(seed, uint64(size))),
 		succeeded: succeeded,
 		database:  newObject("database", ascending),

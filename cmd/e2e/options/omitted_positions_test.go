@@ -102,7 +102,7 @@ type dumpServer struct {
 }
 
 func newDumpServer(t *testing.T, bin, setup string) *dumpServer {
-	d := &dumpServer{workflow: workflow{t: t, bin: bin}}
+	d := &dumpServer{t: t, bin: bin}
 	d.dsn = dsn(seqdserver.ForTest(t, seqdserver.Options{Log: &d.log}), "postgres")
 	d.admin = connect(t, d.dsn)
 	d.admin.Exec(setup)

@@ -28,7 +28,7 @@ func (c testCase) translate() (Plan, error) {
 	}
 
 	env := map[string]string{"SEQD_DATA_DIR": DataDir}
-	for _, assignment := range strings.Fields(c.env) {
+	for assignment := range strings.FieldsSeq(c.env) {
 		name, value, _ := strings.Cut(assignment, "=")
 		env[name] = value
 	}

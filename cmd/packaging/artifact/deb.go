@@ -75,16 +75,17 @@ func (p *Package) control() []File {
 		}
 	}
 
-	about := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: %s\nInstalled-Size: %d\nDepends: %s\nRecommends: %s\n"+
+	var about strings.Builder
+	about.WriteString(fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: %s\nInstalled-Size: %d\nDepends: %s\nRecommends: %s\n"+
 		"Section: %s\nPriority: optional\nDescription: %s\n",
 		p.Name, p.packageVersion(), p.Architecture, p.Maintainer, size,
-		strings.Join(p.Depends, ", "), strings.Join(p.Recommends, ", "), p.Section, p.Summary)
+		strings.Join(p.Depends, ", "), strings.Join(p.Recommends, ", "), p.Section, p.Summary))
 	for line := range strings.Lines(p.Description) {
-		about += " " + strings.TrimSpace(line) + "\n"
+		about.WriteString(" " + strings.TrimSpace(line) + "\n")
 	}
 
 	files := []File{
-		{Path: "control", Mode: 0o644, Body: []byte(about)},
+		{Path: "control", Mode: 0o644, Body: []byte(about.String())},
 		{Path: "md5sums", Mode: 0o644, Body: []byte(sums.String())},
 	}
 	if kept.Len() > 0 {

@@ -17,7 +17,7 @@ func wrap(text, prefix string) string {
 	const columns = 98
 	var b strings.Builder
 	length := 0
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		switch {
 		case length == 0:
 			b.WriteString(prefix)

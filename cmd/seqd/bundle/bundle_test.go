@@ -26,9 +26,9 @@ func useService(t *testing.T, settings string) {
 // create makes the bundles for the machines, and returns the path of the first one.
 func create(t *testing.T, dir string, days int, machines ...string) string {
 	must.OK(t, Create(&config.Cert{
-		Dir:         dir,
-		Days:        days,
-		BundleFlags: config.BundleFlags{Bundle: machines},
+		Dir:    dir,
+		Days:   days,
+		Bundle: machines,
 	}, io.Discard))
 	first, _, _ := strings.Cut(machines[0], ",")
 	return filepath.Join(dir, certs.FileName(first)+".tar")

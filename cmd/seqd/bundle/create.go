@@ -63,18 +63,19 @@ func Create(cfg *config.Cert, out io.Writer) error {
 		b.join = append(b.join, net.JoinHostPort(host, clusterPort))
 	}
 
-	report := "Bundles of certificates and settings, one for each machine:\n"
+	var report strings.Builder
+	report.WriteString("Bundles of certificates and settings, one for each machine:\n")
 	for _, machine := range cfg.Bundle {
 		line, err := b.write(strings.Split(machine, ","))
 		if err != nil {
 			return err
 		}
-		report += line
+		report.WriteString(line)
 	}
 
 	if b.rules != nil {
-		report += fmt.Sprintf("They contain your authentication rules from %s. A machine that already has rules keeps those.\n",
-			clients.Path(certs.RulesFile))
+		report.WriteString(fmt.Sprintf("They contain your authentication rules from %s. A machine that already has rules keeps those.\n",
+			clients.Path(certs.RulesFile)))
 	}
 
 	authority := "the existing CA"
@@ -90,7 +91,7 @@ Copy each bundle to its machine, and run there:
   sudo systemctl restart seqd
 Only for a new cluster, then run on one machine:
   sudo seqd init
-`, report, authority, clients.Path(certs.CACert), cfg.Dir)
+`, report.String(), authority, clients.Path(certs.CACert), cfg.Dir)
 
 	return err
 }

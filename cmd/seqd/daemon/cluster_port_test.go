@@ -26,14 +26,11 @@ func TestClusterKeyIsPrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		cfg := &config.Serve{ClusterFlags: config.ClusterFlags{
+		cfg := &config.Serve{
 			ClusterListen: "127.0.0.1:0",
-			Certificates: config.Certificates{
-				ClusterCert: set.Path(certs.ServerCert),
-				ClusterKey:  set.Path(certs.ServerKey),
-				ClusterCA:   set.Path(certs.CACert),
-			},
-		}}
+			ClusterCert:   set.Path(certs.ServerCert),
+			ClusterKey:    set.Path(certs.ServerKey),
+			ClusterCA:     set.Path(certs.CACert)}
 		var log bytes.Buffer
 
 		port, err := openClusterPort(cfg, &refusalAuditor{}, slog.New(slog.NewTextHandler(&log, nil)))

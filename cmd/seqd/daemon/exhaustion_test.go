@@ -100,7 +100,7 @@ func TestManyNearlyExhausted(t *testing.T) {
 	f.last.ending = 40
 	for i := range 40 {
 		l := fillLevel{
-			Outlook:         engine.Outlook{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}},
+			Ends: true, Left: uint64(i), Used: 1 - float64(i)/100,
 			nearlyExhausted: true,
 			exhausted:       i == 0,
 		}

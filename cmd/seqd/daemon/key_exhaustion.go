@@ -77,16 +77,14 @@ func (k *keyMonitor) scan(work *oneproc.Background) {
 		if room := db.RoomOf(seq, at); found && room.Ends {
 			schema, _ := db.SchemaByOID(seq.Schema)
 			levels = append(levels, keyLevel{
-				id:    id,
-				state: at,
-				Sequence: admin.Sequence{
-					Database: db.Name,
-					Schema:   schema.Name,
-					Name:     seq.Name,
-					Used:     room.Used,
-					Left:     room.Left,
-					Ending:   k.full(room),
-				},
+				id:       id,
+				state:    at,
+				Database: db.Name,
+				Schema:   schema.Name,
+				Name:     seq.Name,
+				Used:     room.Used,
+				Left:     room.Left,
+				Ending:   k.full(room),
 			})
 		}
 	})

@@ -361,8 +361,8 @@ func TestKeyMemoryDefaults(t *testing.T) {
 		{config.Serve{}, 2 * gib, gib / 4, 2 * gib},
 		{config.Serve{}, 64 * gib, gib, 64 * gib},
 		{config.Serve{Ephemeral: true}, 2 * gib, gib / 8, 2 * gib},
-		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 3 * gib}}, 4 * gib, 3 * gib, 3 * gib / 2},
-		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 8 * gib}}, 4 * gib, 8 * gib, 0},
+		{config.Serve{KeyMemory: 3 * gib}, 4 * gib, 3 * gib, 3 * gib / 2},
+		{config.Serve{KeyMemory: 8 * gib}, 4 * gib, 8 * gib, 0},
 	} {
 		keys := keyMemory(&x.cfg, x.usable)
 		beside := memoryBesideKeys(&x.cfg, x.usable)

@@ -12,10 +12,10 @@ import (
 	"seqd/server/sql/budget"
 )
 
-var defaultMemoryOptions = &config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 64 << 20}}
+var defaultMemoryOptions = &config.Serve{TableMemory: 64 << 20}
 
 // advisedMemoryOptions are those that docs/reference.md advises for 512 MiB.
-var advisedMemoryOptions = &config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 32 << 20}}
+var advisedMemoryOptions = &config.Serve{TableMemory: 32 << 20}
 
 // roomForSessions returns the limit that the backstop sets for all sessions if other data uses the given bytes.
 func roomForSessions(memory, other int64) int64 {
@@ -108,9 +108,9 @@ func TestStoredDataFits(t *testing.T) {
 		{defaultMemoryOptions, 512 << 20, false}, // The stored data would fit without the state of the sequences.
 		{advisedMemoryOptions, 512 << 20, true},
 		{defaultMemoryOptions, 256 << 20, false},
-		{&config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 16 << 20}}, 256 << 20, true},
-		{&config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 512 << 20}}, 1 << 30, false},
-		{&config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 1<<62 - 1, CatalogMemory: 1<<62 - 1}},
+		{&config.Serve{TableMemory: 16 << 20}, 256 << 20, true},
+		{&config.Serve{KeyMemory: 512 << 20}, 1 << 30, false},
+		{&config.Serve{TableMemory: 1<<62 - 1, CatalogMemory: 1<<62 - 1},
 			1 << 30, false},
 	} {
 		if got := storedDataFits(x.cfg, x.memory); got != x.want {

@@ -35,8 +35,8 @@ func (r *refusalAuditor) callbackFor(port string) func(string, error) {
 
 		if times := r.throttle.Due(refusal{port, who}, r.now()); times > 0 {
 			r.audit.Record(audit.Event{
-				Kind:  audit.AccessRefused,
-				Actor: audit.Actor{Address: address},
+				Kind:    audit.AccessRefused,
+				Address: address,
 				Details: []slog.Attr{
 					slog.String("port", port),
 					slog.String("system_user", who),

@@ -233,14 +233,15 @@ type Error struct{ *pgconn.PgError }
 
 // Error implements error.
 func (e *Error) Error() string {
-	text := e.PgError.Error()
+	var text strings.Builder
+	text.WriteString(e.PgError.Error())
 	for _, field := range [][2]string{{"DETAIL", e.Detail}, {"HINT", e.Hint}, {"CONTEXT", e.Where}} {
 		if field[1] != "" {
-			text += "\n" + field[0] + ": " + field[1]
+			text.WriteString("\n" + field[0] + ": " + field[1])
 		}
 	}
 
-	return text
+	return text.String()
 }
 
 func (s *Session) describe(err error) error {

@@ -24,7 +24,7 @@ type restore struct {
 }
 
 func newHistory(p sequence.Params, options *engine.LabelOptions, margin uint64) *history {
-	h := &history{State: State{Phase: Attached, Margin: margin}, seq: engine.Sequence{Params: p, Options: options}}
+	h := &history{Phase: Attached, Margin: margin, seq: engine.Sequence{Params: p, Options: options}}
 	h.pos.State.LastValue = p.Start
 	h.log()
 	return h
@@ -68,7 +68,7 @@ func TestRestorePassesCoveredValues(t *testing.T) {
 		p := sequence.Params{Start: 1, Increment: []int64{1, 7, -3}[r.IntN(3)], Min: -1 << 21, Max: 1 << 21}
 		var options *engine.LabelOptions
 		if p.Increment > 0 && seed%2 == 0 {
-			options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: 2}}
+			options = &engine.LabelOptions{Values: engine.TimeValues, Shift: 2}
 			p.Start = 4 * Window.Milliseconds()
 		}
 

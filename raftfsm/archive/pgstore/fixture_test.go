@@ -149,7 +149,7 @@ func (f *fixture) configure(name, value string) {
 
 // row returns row n of the chain that the tests write. Row 0 has the zero Link.
 func row(n uint64) archive.Row {
-	return archive.Row{Link: archive.Link{Number: n, Checksum: [16]byte{byte(n)}}, Data: fmt.Append([]byte{0, 0xff}, n)}
+	return archive.Row{Number: n, Checksum: [16]byte{byte(n)}, Data: fmt.Append([]byte{0, 0xff}, n)}
 }
 
 func (f *fixture) add(s *client, n uint64) error { return s.Append(f.ctx, row(n-1).Link, row(n)) }

@@ -172,7 +172,7 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 
 	t := c.table
 	result := archive.Copy{
-		Place:      archive.Place{Server: server, Origin: t.origin},
+		Server: server, Origin: t.origin,
 		Standby:    t.standby,
 		Unwritable: t.unwritable(),
 	}

@@ -27,7 +27,7 @@ func ignoreRaftLeaks() {
 
 	stacks := make([]byte, 16<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	for _, stack := range strings.Split(string(stacks), "\n\n") {
+	for stack := range strings.SplitSeq(string(stacks), "\n\n") {
 		header, _, _ := strings.Cut(stack, "\n")
 		if strings.Contains(header, "synctest bubble") && !leakedByRaft(stack) {
 			panic(fmt.Sprintf("%v\n%s", p, stack))

@@ -14,8 +14,7 @@ import (
 // tailDamage returns the cause of err if the tail file is damaged, mismatched, missing or on a failing disk. It returns
 // nil for any other error, such as a lack of permission.
 func tailDamage(err error) error {
-	var t tailError
-	if errors.As(err, &t) {
+	if t, ok := errors.AsType[tailError](err); ok {
 		for _, cause := range []error{tail.ErrDamaged, tail.ErrMismatch, errTailMissing, syscall.EIO} {
 			if errors.Is(t, cause) {
 				return t

@@ -61,10 +61,10 @@ func askVote(
 
 	var reply raft.RequestVoteResponse
 	err = c.RequestVote("A", "A", &raft.RequestVoteRequest{
-		Term:         term,
-		LastLogIndex: lastIndex,
-		LastLogTerm:  lastTerm,
-		RPCHeader:    raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(address)},
+		Term:            term,
+		LastLogIndex:    lastIndex,
+		LastLogTerm:     lastTerm,
+		ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(address),
 	}, &reply)
 	if err != nil {
 		t.Fatal(err)

@@ -94,11 +94,10 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		t.Cleanup(func() { _ = r.Shutdown().Error() })
 	}
 
-	timeoutNow := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+	timeoutNow := &raft.TimeoutNowRequest{
 		ProtocolVersion: raft.ProtocolVersionMax,
 		ID:              []byte("A"),
-		Addr:            transports["B"].EncodePeer("A", servers[0].Address),
-	}}
+		Addr:            transports["B"].EncodePeer("A", servers[0].Address)}
 	if err := transports["B"].TimeoutNow("A", servers[0].Address, timeoutNow, &raft.TimeoutNowResponse{}); err != nil {
 		t.Fatal(err)
 	}

@@ -157,13 +157,13 @@ func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 		return Change{}, false
 	}
 
-	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: text(position(was)), New: text(position(is))}}, true
+	return Change{Kind: audit.MovedBack, Old: text(position(was)), New: text(position(is))}, true
 }
 
 // SetTo returns the audit log entry for a sequence that was set to a new position. It is used when the old position
 // is unknown.
 func SetTo(is sequence.State) Change {
-	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: "unknown", New: text(position(is))}}
+	return Change{Kind: audit.MovedBack, Old: "unknown", New: text(position(is))}
 }
 
 // Describe returns the kind and the name of an object.

@@ -17,11 +17,10 @@ import (
 )
 
 var (
-	testDatabase = &engine.Database{DatabaseInfo: engine.DatabaseInfo{
+	testDatabase = &engine.Database{
 		OID:             engine.PostgresDatabase,
 		Name:            "postgres",
-		ConnectionLimit: 2,
-	}}
+		ConnectionLimit: 2}
 	testRole = &engine.Role{OID: engine.FirstNormalObjectID, Name: "joe"}
 )
 

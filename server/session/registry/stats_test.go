@@ -15,7 +15,7 @@ func TestCountersOfDroppedDatabasesAreRemoved(t *testing.T) {
 	r := New()
 	visit := func(database engine.OID) {
 		var e Entry
-		db := &engine.Database{DatabaseInfo: engine.DatabaseInfo{OID: database, ConnectionLimit: -1}}
+		db := &engine.Database{OID: database, ConnectionLimit: -1}
 		err := r.Join(&e, Session{Backend: initialCatalog{}, PID: 1, Database: db, Login: &engine.Role{}})
 		if err != nil {
 			t.Fatal(err)

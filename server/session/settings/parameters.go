@@ -2,6 +2,7 @@ package settings
 
 import (
 	_ "embed"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -291,11 +292,9 @@ var onlySupported = map[string]string{
 func enumAliases(p *parameter) map[string]string {
 	aliases := map[string]string{}
 	if slices.Contains(p.values, "off") {
-		for word, v := range map[string]string{
+		maps.Copy(aliases, map[string]string{
 			"true": "on", "yes": "on", "1": "on", "false": "off", "no": "off", "0": "off",
-		} {
-			aliases[word] = v
-		}
+		})
 	}
 
 	if slices.Contains(p.values, "debug2") {

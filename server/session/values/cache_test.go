@@ -81,10 +81,9 @@ func TestNewSecretAppliesAtOnce(t *testing.T) {
 	s.change(func(tx *engine.Tx) error { return s.shuffle(tx, 1) })
 	tx := s.begin()
 	next := *named(tx)
-	next.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{
+	next.Options = &engine.LabelOptions{
 		Values: engine.ShuffledValues,
-		Secret: [16]byte{2},
-	}}
+		Secret: [16]byte{2}}
 	pos, _ := s.Lock(s.seq, engine.ShareUpdateExclusive)
 	s.must(tx.SetOptions(&next, pos))
 

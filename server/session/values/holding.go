@@ -165,7 +165,7 @@ func (s *Caller) hold(e *entry, epoch uint64, values sequence.Block, allocated b
 		r.Version = h.definition.Version
 	case (r.Epoch != epoch || h.last != e.seen) && h.handle.Since(r.Receipt).Altered:
 		h.earlier = append(h.earlier, *r)
-		*r = receipt{Receipt: engine.Receipt{Version: s.seenDefinition(e).Version}}
+		*r = receipt{Version: s.seenDefinition(e).Version}
 	}
 
 	h.last = e.seen

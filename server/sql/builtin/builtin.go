@@ -275,7 +275,7 @@ func num(s string) uint32 {
 
 func nums(s string) []uint32 {
 	var out []uint32
-	for _, f := range strings.Fields(s) {
+	for f := range strings.FieldsSeq(s) {
 		out = append(out, num(f))
 	}
 	return out

@@ -81,7 +81,7 @@ func laterFunction(line string) *Function {
 	var types []pgtypes.OID
 	var names []string
 	modes := ""
-	for _, p := range strings.Split(params, ",") {
+	for p := range strings.SplitSeq(params, ",") {
 		words := strings.Fields(p)
 		if len(words) == 0 {
 			continue

@@ -35,7 +35,7 @@ var aggregates = map[string]Aggregate{
 	"every":     func(Session, *Call, *budget.Share) Accumulator { return &boolAcc{} },
 	"bool_or":   func(Session, *Call, *budget.Share) Accumulator { return &boolAcc{or: true} },
 	"string_agg": func(s Session, _ *Call, share *budget.Share) Accumulator {
-		return &stringAcc{m: s.Meter(), kept: kept{share: share}}
+		return &stringAcc{m: s.Meter(), share: share}
 	},
 	"array_agg": func(s Session, c *Call, share *budget.Share) Accumulator {
 		return &arrayAcc{s: s, in: c.Args[0], share: share}

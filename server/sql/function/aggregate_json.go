@@ -9,13 +9,13 @@ import (
 
 func jsonAgg(jsonb bool) Aggregate {
 	return func(s Session, c *Call, share *budget.Share) Accumulator {
-		return &jsonAcc{s: s, w: writerOf(s), typ: c.Args[0], jsonb: jsonb, kept: kept{share: share}}
+		return &jsonAcc{s: s, w: writerOf(s), typ: c.Args[0], jsonb: jsonb, share: share}
 	}
 }
 
 func jsonObjectAgg(jsonb bool) Aggregate {
 	return func(s Session, c *Call, share *budget.Share) Accumulator {
-		return &jsonObjectAcc{s: s, w: writerOf(s), call: c, jsonb: jsonb, kept: kept{share: share}}
+		return &jsonObjectAcc{s: s, w: writerOf(s), call: c, jsonb: jsonb, share: share}
 	}
 }
 

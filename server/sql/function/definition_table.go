@@ -229,10 +229,8 @@ func serialSequence(s Session, _ *Call, a []Value) (Value, error) {
 
 	t, ok := s.Database().TableByOID(oid)
 	if !ok {
-		for _, c := range columnNames(s, oid) {
-			if c == column {
-				return Value{}, nil
-			}
+		if slices.Contains(columnNames(s, oid), column) {
+			return Value{}, nil
 		}
 		return Value{}, missing
 	}

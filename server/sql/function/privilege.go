@@ -188,7 +188,7 @@ type wanted struct {
 // parsePrivileges parses a list of privileges (convert_any_priv_string). A check succeeds if the role has any of them.
 func parsePrivileges(text string, all acl.Privileges) ([]wanted, error) {
 	var out []wanted
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
 		name, option := strings.CutSuffix(strings.ToUpper(part), " WITH GRANT OPTION")
 		p, ok := acl.ParsePrivilege(name)
@@ -359,7 +359,7 @@ func hasRole(form string) Func {
 		}
 
 		access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
-		for _, part := range strings.Split(args[1].Text(), ",") {
+		for part := range strings.SplitSeq(args[1].Text(), ",") {
 			part = strings.TrimSpace(part)
 			switch strings.ToUpper(part) {
 			case "USAGE":

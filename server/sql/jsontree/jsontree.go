@@ -3,6 +3,7 @@
 package jsontree
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/server/sql/meter"
@@ -45,9 +46,9 @@ func (n *Node) Field(m *meter.Meter, key string) *Node {
 		return nil
 	}
 
-	for i := len(n.Keys) - 1; i >= 0; i-- {
-		m.Tick(1 + min(len(key), len(n.Keys[i])))
-		if n.Keys[i] == key {
+	for i, v := range slices.Backward(n.Keys) {
+		m.Tick(1 + min(len(key), len(v)))
+		if v == key {
 			return n.Items[i]
 		}
 	}

@@ -48,10 +48,10 @@ func readCorpus(t testing.TB, path string) []syntaxCase {
 
 	var cases []syntaxCase
 	line := 1
-	for _, block := range strings.Split(strings.TrimRight(string(data), "\n"), "\n\n") {
+	for block := range strings.SplitSeq(strings.TrimRight(string(data), "\n"), "\n\n") {
 		c := syntaxCase{line: line}
 		var sql, want []string
-		for _, l := range strings.Split(block, "\n") {
+		for l := range strings.SplitSeq(block, "\n") {
 			switch {
 			case strings.HasPrefix(l, "!! "):
 				c.differs = strings.TrimPrefix(l, "!! ")

@@ -120,8 +120,8 @@ func checkDetached(t *testing.T, sql string, v reflect.Value) {
 			checkDetached(t, sql, v.FieldByName("Stmt"))
 			return
 		}
-		for i := range v.NumField() {
-			checkDetached(t, sql, v.Field(i))
+		for _, field := range v.Fields() {
+			checkDetached(t, sql, field)
 		}
 	}
 }

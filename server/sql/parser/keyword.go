@@ -94,13 +94,13 @@ func buildKeywords() []keyword {
 	for class, words := range map[keywordClass]string{
 		reserved: reservedWords, typeFunc: typeFuncWords, colName: colNameWords, unreserved: unreservedWords,
 	} {
-		for _, w := range strings.Fields(words) {
+		for w := range strings.FieldsSeq(words) {
 			all = append(all, keyword{name: w, class: class, bare: true})
 		}
 	}
 
 	slices.SortFunc(all, func(a, b keyword) int { return strings.Compare(a.name, b.name) })
-	for _, w := range strings.Fields(asLabelWords) {
+	for w := range strings.FieldsSeq(asLabelWords) {
 		i, _ := slices.BinarySearchFunc(all, w, func(k keyword, w string) int { return strings.Compare(k.name, w) })
 		all[i].bare = false
 	}

@@ -235,7 +235,7 @@ func hexRune(s string, n int) rune {
 	}
 
 	var v rune
-	for i := 0; i < n; i++ {
+	for i := range n {
 		if !isHex(s[i]) {
 			return -1
 		}

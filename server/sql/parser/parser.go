@@ -126,7 +126,7 @@ func newParser(m *meter.Meter, sql string) (*parser, *sqlstate.Error) {
 	if err != nil {
 		return nil, err
 	}
-	return &parser{filter: filter{lexer: l}}, nil
+	return &parser{lexer: l}, nil
 }
 
 // bailout is the panic value that carries an error from the recursive calls up to run.

@@ -2,6 +2,7 @@ package parser
 
 import (
 	"strconv"
+	"strings"
 
 	"seqd/protocol/sqlstate"
 )
@@ -115,11 +116,12 @@ func (p *parser) namesVariable() bool {
 
 // varName parses var_name: words with dots.
 func (p *parser) varName() string {
-	name := p.colID()
+	var name strings.Builder
+	name.WriteString(p.colID())
 	for p.got('.') {
-		name += "." + p.colID()
+		name.WriteString("." + p.colID())
 	}
-	return name
+	return name.String()
 }
 
 // setGeneric parses "name TO values", "name = values" or "name FROM CURRENT".

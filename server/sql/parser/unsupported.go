@@ -56,7 +56,7 @@ type phrase struct {
 // phrases is the trie of unsupportedPhrases. It is built on first use.
 var phrases = sync.OnceValue(func() *phrase {
 	root := &phrase{}
-	for _, line := range strings.Split(strings.TrimSpace(unsupportedPhrases), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(unsupportedPhrases), "\n") {
 		line, tag, _ := strings.Cut(line, " = ")
 		words, more := strings.CutSuffix(line, " …")
 		root.add(strings.Fields(words), "", tag, more)
@@ -94,7 +94,7 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 		choices = strings.TrimSuffix(inner, "]")
 	}
 
-	for _, w := range strings.Split(choices, "|") {
+	for w := range strings.SplitSeq(choices, "|") {
 		k := keywordKinds[strings.ToLower(w)]
 		child := ph.next[k]
 		if child == nil {

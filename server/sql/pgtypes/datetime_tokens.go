@@ -219,7 +219,7 @@ var dateWords = func() map[string]dateKeyword {
 		m[name[:3]] = dateKeyword{weekdayWord, int64(i)}
 	}
 
-	for _, name := range strings.Fields("now today tomorrow yesterday epoch infinity -infinity +infinity allballs") {
+	for name := range strings.FieldsSeq("now today tomorrow yesterday epoch infinity -infinity +infinity allballs") {
 		m[name] = dateKeyword{kind: reservedWord}
 	}
 

@@ -2,6 +2,7 @@ package pgtypes
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,7 +17,7 @@ type intervalUnit struct{ years, months, days, micros int64 }
 var intervalUnits = func() map[string]intervalUnit {
 	m := map[string]intervalUnit{}
 	add := func(u intervalUnit, names string) {
-		for _, n := range strings.Fields(names) {
+		for n := range strings.FieldsSeq(names) {
 			m[n] = u
 		}
 	}
@@ -219,8 +220,8 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 	var unit *intervalUnit
 	var seen, got uint32
 	ago := false
-	for i := len(list) - 1; i >= 0; i-- {
-		t := list[i]
+	for _, t := range slices.Backward(list) {
+
 		p := noProblem
 		switch {
 		case t.kind == timeToken, t.kind == zoneToken && strings.Contains(t.text, ":"):

@@ -3,6 +3,7 @@ package pgtypes
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,7 +51,7 @@ func ParseSnapshot(typ, text string) (Snapshot, error) {
 	}
 
 	last := uint64(0)
-	for _, one := range strings.Split(list, ",") {
+	for one := range strings.SplitSeq(list, ",") {
 		id, ok := snapshotID(one)
 		if !ok || id < s.Min || id >= s.Max || id < last {
 			return s, bad
@@ -79,13 +80,7 @@ func (s Snapshot) Visible(id uint64) bool {
 		return false
 	}
 
-	for _, r := range s.Running {
-		if r == id {
-			return false
-		}
-	}
-
-	return true
+	return !slices.Contains(s.Running, id)
 }
 
 // appendSnapshotBinary appends the binary format of the snapshot that has the given text.

@@ -188,7 +188,7 @@ func errConstant(v *variable) *sqlstate.Error {
 
 // execute compiles the rest of EXECUTE text [INTO …] [USING …]. The clauses may be in either order.
 func (c *compiler) execute(at source) statement {
-	s := &sqlStatement{source: at, command: command{query: c.expression(";", "into", "using"), dynamic: true}}
+	s := &sqlStatement{source: at, query: c.expression(";", "into", "using"), dynamic: true}
 	for {
 		switch {
 		case s.into == nil && c.accept("into"):

@@ -205,8 +205,8 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			return nil, nil, err
 		}
 
-		for i := len(l.ctes) - 1; i >= 0; i-- {
-			c := l.ctes[i]
+		for _, c := range slices.Backward(l.ctes) {
+
 			if c.name != n.Name {
 				continue
 			}

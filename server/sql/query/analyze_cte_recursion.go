@@ -194,8 +194,8 @@ func (s mentionSearch) parts(v reflect.Value) {
 			s.node(v.Interface())
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			s.parts(v.Field(i))
+		for _, field := range v.Fields() {
+			s.parts(field)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {

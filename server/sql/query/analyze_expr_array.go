@@ -168,7 +168,7 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 			pgtypes.Format(e.typ())).At(int(e.pos()))
 	}
 
-	out := &subscriptExpr{info: info{t: t.Elem, mod: e.typmod(), at: e.pos()}, arg: e}
+	out := &subscriptExpr{t: t.Elem, mod: e.typmod(), at: e.pos(), arg: e}
 	for _, st := range steps {
 		out.slice = out.slice || st.Slice
 	}

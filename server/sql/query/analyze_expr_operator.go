@@ -108,7 +108,7 @@ func (s *scope) nullIf(n *parser.AExpr, left, right expr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &nullIfExpr{info: info{t: eq.args[0].typ(), mod: eq.args[0].typmod(), at: eq.at}, eq: eq}, nil
+	return &nullIfExpr{t: eq.args[0].typ(), mod: eq.args[0].typmod(), at: eq.at, eq: eq}, nil
 }
 
 // in analyzes x IN (list) (transformAExprIn). The items that contain no column reference become one array comparison if
@@ -329,7 +329,7 @@ func (s *scope) operand(x parser.Expr) (*operand, error) {
 	}
 
 	if _, row := x.(*parser.RowExpr); !row && !isVolatile(e) && e.typ() != pgtypes.Unknown {
-		o.cell = &cellExpr{info: info{t: e.typ(), mod: e.typmod(), at: e.pos()}, slot: s.a.newCell()}
+		o.cell = &cellExpr{t: e.typ(), mod: e.typmod(), at: e.pos(), slot: s.a.newCell()}
 		o.cell.from = provenanceOf(e)
 		return o, nil
 	}

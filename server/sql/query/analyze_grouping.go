@@ -161,7 +161,7 @@ func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windo
 // read returns an expression that reads a key of the current group.
 func (g *grouping) read(key int, at parser.Pos) expr {
 	k := g.keys[key]
-	return &groupExpr{info: info{t: k.typ(), mod: k.typmod(), at: at}, slot: key, orig: k}
+	return &groupExpr{t: k.typ(), mod: k.typmod(), at: at, slot: key, orig: k}
 }
 
 // rewrite replaces each subexpression of e that equals a grouping expression with a reference to that key.

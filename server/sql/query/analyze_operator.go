@@ -6,7 +6,6 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/builtin"
-	"seqd/server/sql/function"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
@@ -169,7 +168,7 @@ func (a *analyzer) operatorCall(op *builtin.Operator, left, right expr, at parse
 		}
 	}
 
-	c := &callExpr{info: typed(result, loc), Call: function.Call{Fn: op.Func}, args: args, op: op.Name}
+	c := &callExpr{info: typed(result, loc), Fn: op.Func, args: args, op: op.Name}
 	if err := a.bind(c); err != nil {
 		return nil, sqlstate.CopyAt(err, int(at))
 	}
@@ -245,7 +244,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	cell.collation = s.a.collationOf(right)
 	c := &callExpr{
 		info: typed(pgtypes.Bool, at),
-		Call: function.Call{Fn: found.Func},
+		Fn:   found.Func,
 		args: []expr{left, cell},
 		op:   found.Name,
 	}

@@ -114,7 +114,7 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 			if row, ok := e.(*rowExpr); ok && row.names != nil {
 				return row.args[i], nil
 			}
-			return &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i}, nil
+			return &fieldExpr{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain, arg: e, index: i}, nil
 		}
 	}
 
@@ -179,7 +179,7 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 	for i, f := range fields {
 		out.items = append(out.items, target{
 			name: f.name,
-			e:    &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i},
+			e:    &fieldExpr{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain, arg: e, index: i},
 		})
 	}
 

@@ -100,7 +100,7 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 
 	right := make([]expr, len(left))
 	for i, c := range e.q.cols {
-		cell := &cellExpr{info: info{t: c.Type, mod: c.Typmod, at: n.Pos}, slot: s.a.newCell()}
+		cell := &cellExpr{t: c.Type, mod: c.Typmod, at: n.Pos, slot: s.a.newCell()}
 		cell.from = e.q.provenance(i)
 		if c.collation == computedC {
 			cell.collation = implicitC

@@ -185,9 +185,9 @@ func (s *scope) figure(x parser.Expr) (string, int) {
 			return n.Fields[len(n.Fields)-1], 2
 		}
 	case *parser.Indirection:
-		for i := len(n.Path) - 1; i >= 0; i-- {
-			if n.Path[i].Field != "" {
-				return n.Path[i].Field, 2
+		for _, v := range slices.Backward(n.Path) {
+			if v.Field != "" {
+				return v.Field, 2
 			}
 		}
 		return s.figure(n.Arg)

@@ -6,7 +6,6 @@ import (
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/function"
 	"seqd/server/sql/namespace"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"
@@ -72,7 +71,7 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 
 	_, implied := a.s.(catalogSession)
 	u := &userCall{fn: m.user, implied: implied}
-	call := &callExpr{Call: function.Call{Fn: m.fn}, impl: userImplementation, user: u}
+	call := &callExpr{Fn: m.fn, impl: userImplementation, user: u}
 
 	for i, place := range m.places {
 		if w := (writtenArg{place: place}); i == 0 || place != m.places[i-1] {

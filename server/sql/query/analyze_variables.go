@@ -74,7 +74,7 @@ func (a *analyzer) variable(v spi.Variable, at parser.Pos) expr {
 	}
 
 	return &paramExpr{
-		info:  info{t: typ, mod: v.Type.Typmod, at: at, dom: v.Type.Domain},
+		t: typ, mod: v.Type.Typmod, at: at, dom: v.Type.Domain,
 		n:     v.Slot,
 		shape: shapeOf(v.Type.Fields),
 	}

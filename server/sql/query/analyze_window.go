@@ -330,7 +330,7 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	case found != nil:
 		return &callExpr{
 			info: typed(pgtypes.Bool, offset.pos()),
-			Call: function.Call{Fn: found, Result: pgtypes.Bool, Args: found.Args},
+			Fn:   found, Result: pgtypes.Bool, Args: found.Args,
 			impl: function.FindInRange(found),
 		}, nil
 	case known:

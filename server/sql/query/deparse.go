@@ -143,8 +143,8 @@ func usesSQLSyntax(v reflect.Value) bool {
 		}
 		return usesSQLSyntax(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if usesSQLSyntax(v.Field(i)) {
+		for _, field := range v.Fields() {
+			if usesSQLSyntax(field) {
 				return true
 			}
 		}

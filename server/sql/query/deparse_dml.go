@@ -166,7 +166,7 @@ func (c *changeWriter) assignee(column insertColumn) {
 		return
 	}
 
-	whole := &constExpr{info: info{t: own.Type, mod: own.Typmod}}
+	whole := &constExpr{t: own.Type, mod: own.Typmod}
 	if part, err := c.scope.inClause(kindUpdateSource).subscripts(whole, column.name.Indirection); c.ok(err) {
 		c.subscripts(part)
 	}

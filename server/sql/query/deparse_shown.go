@@ -59,7 +59,7 @@ func (s catalogEnv) NameConstants(text string) string {
 func showCheck(s Session, text string, domain *engine.Domain, pretty bool) string {
 	a := &analyzer{s: s}
 	w := newExpressionWriter(s, pretty)
-	a.value = &cellExpr{info: info{t: pgtypes.OID(domain.Type), mod: domain.Typmod}, slot: a.newCell()}
+	a.value = &cellExpr{t: pgtypes.OID(domain.Type), mod: domain.Typmod, slot: a.newCell()}
 	w.cells[a.value.slot] = &columnExpr{name: domainValue}
 	shown, _ := w.show(a, text, nil)
 	return shown

@@ -36,7 +36,7 @@ func (d *deparser) userCall(n *callExpr) {
 			shown.asked = true
 			arg = &shown
 		} else if *arg.noted() == baseOnly { // With the cast, the call stays valid if the type of a column changes.
-			arg = &relabelExpr{info: info{t: arg.typ(), mod: -1}, arg: arg}
+			arg = &relabelExpr{t: arg.typ(), mod: -1, arg: arg}
 		}
 
 		d.expr(arg, true)

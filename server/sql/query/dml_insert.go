@@ -216,7 +216,7 @@ func (s *scope) insertSource(
 			values = make([]expr, len(values))
 			for i, e := range rows[0] {
 				values[i] = &columnExpr{
-					info: info{t: e.typ(), mod: e.typmod()},
+					t: e.typ(), mod: e.typmod(),
 					slot: slot + i,
 					name: rel.columns[columns[i].at].Name,
 				}
@@ -248,7 +248,7 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 		}
 
 		c := &columnExpr{
-			info: info{t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at, dom: q.cols[i].Domain},
+			t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at, dom: q.cols[i].Domain,
 			slot: slot + i,
 			name: q.cols[i].Name,
 		}
@@ -273,7 +273,7 @@ func (s *scope) given(
 		if c.isPart() {
 			whole := given[c.at]
 			if whole == nil {
-				whole = &constExpr{info: info{t: rel.columns[c.at].Type, mod: rel.columns[c.at].Typmod}}
+				whole = &constExpr{t: rel.columns[c.at].Type, mod: rel.columns[c.at].Typmod}
 			}
 			if e, err = s.inClause(kindValues).storePart(rel, c.at, c.name, whole, e); err != nil {
 				return nil, err

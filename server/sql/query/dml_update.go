@@ -134,7 +134,7 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 
 				if part {
 					c := rel.columns[column]
-					set[at].old = &cellExpr{info: info{t: c.Type, mod: c.Typmod, at: t.Pos}, slot: s.a.newCell()}
+					set[at].old = &cellExpr{t: c.Type, mod: c.Typmod, at: t.Pos, slot: s.a.newCell()}
 					m.q.targets[set[at].target] = set[at].old
 				}
 			}
@@ -277,7 +277,7 @@ func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sou
 	row = &sourceRow{e, &cellExpr{info: typed(pgtypes.Record, x.Pos), slot: s.a.newCell()}}
 	for i, c := range e.(*sublinkExpr).q.targets[0].(*rowExpr).args {
 		list = append(list, updateSource{e: &fieldExpr{
-			info:  info{t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c)},
+			t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c),
 			arg:   row.cell,
 			index: i,
 		}})

@@ -312,7 +312,7 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 	for _, fn := range sample(t, functionStep, allFunctions()) {
 		impl := function.Find(fn)
 		if impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
-			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl},
+			err := p.call(&callExpr{Fn: fn, impl: impl},
 				slices.Repeat([]value{long}, len(fn.Args)))
 			if sqlstate.CodeOf(err) != sqlstate.ProgramLimitExceeded {
 				t.Errorf("%s: got %v, want 54000", fn.Name, err)

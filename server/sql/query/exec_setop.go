@@ -25,15 +25,13 @@ func (q *query) openSetOp(f *frame) (tableIterator, error) {
 	}
 	if q.recursive != nil {
 		return &recursiveRows{
-			setOpRows: setOpRows{
-				q:      q,
-				f:      f,
-				cols:   q.ownCols(),
-				left:   left,
-				right:  emptyRows{},
-				counts: map[string]int{},
-				share:  f.memory.Share(),
-			},
+			q:      q,
+			f:      f,
+			cols:   q.ownCols(),
+			left:   left,
+			right:  emptyRows{},
+			counts: map[string]int{},
+			share:  f.memory.Share(),
 			rounds: f.memory.Share(),
 		}, nil
 	}

@@ -63,7 +63,7 @@ func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, err
 	}
 
 	if len(fn.q.cols) == 1 && fn.q.cols[0].Type != c.t && len(c.Out) < 2 {
-		fn.cell = &cellExpr{info: info{t: fn.q.cols[0].Type, mod: -1}, slot: in.newCell()}
+		fn.cell = &cellExpr{t: fn.q.cols[0].Type, mod: -1, slot: in.newCell()}
 		if fn.convert, err = in.coerceTo(fn.cell, c.t, -1, coerceAssignment, 0); err != nil {
 			return nil, err
 		}

@@ -197,7 +197,7 @@ func (f *constFolder) replace(e *expr) {
 		return
 	}
 
-	*e = &constExpr{info: info{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos()}, v: v}
+	*e = &constExpr{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos(), v: v}
 }
 
 // caseExpr drops the branches that cannot be taken, and those after a branch that is always taken.
@@ -237,7 +237,7 @@ func (f *constFolder) caseExpr(e *expr, n *caseExpr) {
 	n.whens = whens
 	if len(whens) == 0 {
 		if n.els == nil {
-			n.els = &constExpr{info: info{t: n.t, mod: n.mod, at: n.at}}
+			n.els = &constExpr{t: n.t, mod: n.mod, at: n.at}
 		}
 		*e = n.els
 	}
@@ -280,7 +280,7 @@ func (f *constFolder) coalesce(e *expr, n *coalesceExpr) {
 
 	switch {
 	case len(args) == 0:
-		*e = &constExpr{info: info{t: n.t, mod: n.mod, at: n.at}}
+		*e = &constExpr{t: n.t, mod: n.mod, at: n.at}
 	case len(args) == 1 && isConst(args[0]):
 		*e = args[0]
 	default:

@@ -45,7 +45,7 @@ func yieldOrAbandon(s Session) {
 func (a *analyzer) plan(q *query) (err error) {
 	defer catchAbandoned(&err)
 
-	p := &planner{s: a.s, planLimits: planLimits{memory: &a.memory, large: a.memory.Charged() > largePlan}}
+	p := &planner{s: a.s, memory: &a.memory, large: a.memory.Charged() > largePlan}
 	p.query(q)
 	for _, m := range a.modifications {
 		p.mark(m.table, m.q)

@@ -213,7 +213,7 @@ func (a *analyzer) isLiteralParam(e expr) bool {
 func (a *analyzer) derive(e *expr) {
 	n := len(a.literals) + len(a.derived)
 	a.derived = append(a.derived, *e)
-	*e = &paramExpr{info: info{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos()}, n: n}
+	*e = &paramExpr{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos(), n: n}
 }
 
 // maxBoundBytes limits the size of the values that Bind computes.

@@ -39,7 +39,7 @@ func (a *analyzer) shareSortKeys(q *query) (err error) {
 			if same, err = a.same(q.targets[key.target], *e); err != nil {
 				return
 			} else if same {
-				*e = &columnExpr{info: info{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos()}, slot: key.slot}
+				*e = &columnExpr{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos(), slot: key.slot}
 				return
 			}
 		}

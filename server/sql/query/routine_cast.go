@@ -65,7 +65,7 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 	}
 
 	a := &analyzer{s: t.s}
-	input := &paramExpr{info: info{t: key.from, mod: -1, dom: key.had}}
+	input := &paramExpr{t: key.from, mod: -1, dom: key.had}
 	e, err := a.coerceTo(input, key.to, typmod, coerceAssignment, 0)
 	if e == nil && err == nil {
 		e, err = a.applyTypmod(a.throughText(input, typed(key.to, 0), true), key.to, typmod, coerceAssignment, 0, true)

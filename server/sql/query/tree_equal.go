@@ -191,14 +191,15 @@ func properties(e expr) string {
 // properties encodes the attributes of a window function other than its expressions.
 func (c *windowCall) properties() string {
 	w := c.spec
-	text := fmt.Sprintln(c.fn.OID, c.filter != nil, len(w.partition), w.mode, w.exclude)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintln(c.fn.OID, c.filter != nil, len(w.partition), w.mode, w.exclude))
 	for _, k := range w.order {
-		text += fmt.Sprintln(k.desc, k.nullsFirst)
+		text.WriteString(fmt.Sprintln(k.desc, k.nullsFirst))
 	}
 
 	for _, b := range []windowBound{w.start, w.end} {
-		text += fmt.Sprintln(b.unbounded, b.following, b.offset != nil)
+		text.WriteString(fmt.Sprintln(b.unbounded, b.following, b.offset != nil))
 	}
 
-	return text
+	return text.String()
 }

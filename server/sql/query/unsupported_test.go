@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"seqd/server/sql/builtin"
-	"seqd/server/sql/function"
 	"seqd/server/sql/pgtypes"
 )
 
@@ -65,7 +64,7 @@ func internal(fn *builtin.Function) bool {
 // TestSetFunctionsReturnSets checks that exactly the set-returning functions are implemented as SetFuncs.
 func TestSetFunctionsReturnSets(t *testing.T) {
 	for _, fn := range builtin.AllFunctions() {
-		c := &callExpr{Call: function.Call{Fn: fn}}
+		c := &callExpr{Fn: fn}
 		if fn.Body != "" || (&analyzer{}).bind(c) != nil {
 			continue
 		}
@@ -83,7 +82,7 @@ func supported(fn *builtin.Function) bool {
 	if fn.Body != "" {
 		return true
 	}
-	return (&analyzer{}).bind(&callExpr{Call: function.Call{Fn: fn}}) == nil
+	return (&analyzer{}).bind(&callExpr{Fn: fn}) == nil
 }
 
 // groupOf categorizes an unsupported function by the first largely unsupported type in its signature,

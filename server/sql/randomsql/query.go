@@ -116,20 +116,21 @@ func (m *Maker) from(depth int) string {
 		return ""
 	}
 
-	out := " FROM " + m.fromItem(depth)
+	var out strings.Builder
+	out.WriteString(" FROM " + m.fromItem(depth))
 	for m.oneIn(3) {
 		switch m.IntN(4) {
 		case 0:
-			out += ", " + m.fromItem(depth)
+			out.WriteString(", " + m.fromItem(depth))
 		case 1:
-			out += pick(m, []string{" NATURAL JOIN ", " CROSS JOIN ", " NATURAL FULL JOIN "}) + m.fromItem(depth)
+			out.WriteString(pick(m, []string{" NATURAL JOIN ", " CROSS JOIN ", " NATURAL FULL JOIN "}) + m.fromItem(depth))
 		default:
-			out += pick(m, []string{" JOIN ", " LEFT JOIN ", " RIGHT JOIN ", " FULL JOIN "}) + m.fromItem(depth)
-			out += pick(m, []string{" ON true", " USING (" + m.name() + ")", " ON " + m.expr(pgtypes.Bool, depth-1)})
+			out.WriteString(pick(m, []string{" JOIN ", " LEFT JOIN ", " RIGHT JOIN ", " FULL JOIN "}) + m.fromItem(depth))
+			out.WriteString(pick(m, []string{" ON true", " USING (" + m.name() + ")", " ON " + m.expr(pgtypes.Bool, depth-1)}))
 		}
 	}
 
-	return out
+	return out.String()
 }
 
 func (m *Maker) fromItem(depth int) string {

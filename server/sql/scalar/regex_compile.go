@@ -1,6 +1,7 @@
 package scalar
 
 import (
+	"slices"
 	"strings"
 	"sync"
 
@@ -176,8 +177,8 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 		entry = c.save(2*n.group, c.node(n.parts[0], c.save(2*n.group+1, exit), inner))
 	case opConcat:
 		entry = exit
-		for i := len(n.parts) - 1; i >= 0; i-- {
-			entry = c.node(n.parts[i], entry, inner)
+		for _, v := range slices.Backward(n.parts) {
+			entry = c.node(v, entry, inner)
 		}
 	case opAlternate:
 		entry = c.node(n.parts[0], exit, inner)

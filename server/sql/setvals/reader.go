@@ -123,11 +123,11 @@ func (c *openCall) call() Call {
 		call.Name = strings.Clone(name[0].Text)
 	}
 
-	var number string
+	var number strings.Builder
 	for _, t := range c.arguments[1] {
-		number += t.Text
+		number.WriteString(t.Text)
 	}
-	if value, err := strconv.ParseInt(number, 10, 64); err == nil && len(c.arguments[1]) <= 2 {
+	if value, err := strconv.ParseInt(number.String(), 10, 64); err == nil && len(c.arguments[1]) <= 2 {
 		call.Constant = true
 		call.Value = value
 	}

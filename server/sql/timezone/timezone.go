@@ -140,7 +140,7 @@ func seconds(offset string) (int, bool) {
 
 	total := 0
 	unit := 3600
-	for _, part := range strings.Split(strings.TrimLeft(offset, "+-"), ":") {
+	for part := range strings.SplitSeq(strings.TrimLeft(offset, "+-"), ":") {
 		n, _ := strconv.Atoi(part)
 		total += n * unit
 		unit /= 60

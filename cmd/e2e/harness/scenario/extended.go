@@ -113,7 +113,7 @@ func parseOptions(lines []string) (o options, err error) {
 			}
 			o.rows = uint32(n)
 		case "types":
-			for _, t := range strings.Split(rest, ", ") {
+			for t := range strings.SplitSeq(rest, ", ") {
 				oid, ok := typeOIDs[t]
 				if !ok && t != "-" {
 					return o, fmt.Errorf("unknown type %q", t)
@@ -121,7 +121,7 @@ func parseOptions(lines []string) (o options, err error) {
 				o.types = append(o.types, oid)
 			}
 		case "with":
-			for _, v := range strings.Split(rest, ", ") {
+			for v := range strings.SplitSeq(rest, ", ") {
 				if err := o.addValue(v); err != nil {
 					return o, err
 				}

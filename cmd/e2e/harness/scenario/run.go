@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -163,9 +164,7 @@ func (p *player) session(name string, params map[string]string) (sess *session, 
 	}
 
 	startup := map[string]string{"user": "postgres", "database": "postgres"}
-	for k, v := range params {
-		startup[k] = v
-	}
+	maps.Copy(startup, params)
 
 	conn, msgs, err := wireclient.Connect(p.env.Addr(), startup)
 	if errors.Is(err, wireclient.ErrClosed) && conn != nil {
@@ -263,7 +262,7 @@ func (p *player) action(s *Step) ([]string, error) {
 		}
 
 		params := map[string]string{}
-		for _, kv := range strings.Fields(rest) {
+		for kv := range strings.FieldsSeq(rest) {
 			k, v, _ := strings.Cut(kv, "=")
 			params[k] = v
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestBlockedSessions(t *testing.T) {
-	waits := []Wait{{Session: Session{PID: 2}, For: "advisory lock 42", Since: 3 * time.Second}}
+	waits := []Wait{{PID: 2, For: "advisory lock 42", Since: 3 * time.Second}}
 	idle := Session{PID: 1, Application: "cron", Role: "joe", Database: "shop", State: "idle", InState: time.Minute}
 	offline := Session{PID: 1, State: "active", WaitEvent: "OfflineLease"}
 	for _, c := range []struct {

@@ -103,7 +103,7 @@ func (r *run) newResult(name objectName, column, kind string) *Result {
 		Database: name.database,
 		Name:     pgsql.Name(name.schema, name.name).String(),
 		Kind:     kind,
-		Findings: Findings{Status: Unchecked},
+		Status:   Unchecked,
 		label:    r.file.label(name),
 	}
 	if column != "" {

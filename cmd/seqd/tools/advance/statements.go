@@ -225,20 +225,21 @@ func (r *Report) nextSteps() string {
 
 // explainSkips returns the lines that say how to complete the statements.
 func (r *Report) explainSkips() string {
-	text := "seqd cannot check that this is safe.\n"
+	var text strings.Builder
+	text.WriteString("seqd cannot check that this is safe.\n")
 	skipsCounters := slices.ContainsFunc(r.Statements, func(s Statement) bool { return s.skipsCounters })
 	skipsKeys := slices.ContainsFunc(r.Statements, func(s Statement) bool { return s.SkipsKeys })
 	if skipsCounters {
-		text += "Replace each N with more values than any sequence beside it can have returned since the data was saved, " +
-			"or with 0 if they were not used.\n"
+		text.WriteString("Replace each N with more values than any sequence beside it can have returned since the data was saved, " +
+			"or with 0 if they were not used.\n")
 	}
 	if skipsKeys {
-		text += "Replace K with more values than the busiest key can have returned since the data was saved, " +
-			"which leaves a gap in every key, or with 0 if no key was used or you have moved them already.\n"
+		text.WriteString("Replace K with more values than the busiest key can have returned since the data was saved, " +
+			"which leaves a gap in every key, or with 0 if no key was used or you have moved them already.\n")
 	}
 	if skipsCounters || skipsKeys {
-		text += "Skipped values count as returned. If you have restored this data before, add what was skipped then.\n" +
-			"After a failed load of a dump, count every value that its source has ever returned.\n"
+		text.WriteString("Skipped values count as returned. If you have restored this data before, add what was skipped then.\n" +
+			"After a failed load of a dump, count every value that its source has ever returned.\n")
 	}
 
 	for _, kind := range []struct{ name, advice string }{
@@ -254,11 +255,11 @@ func (r *Report) explainSkips() string {
 			}
 		}
 		if labels != nil {
-			text += fmt.Sprintf(kind.advice, phrase.List(labels, ", "))
+			text.WriteString(fmt.Sprintf(kind.advice, phrase.List(labels, ", ")))
 		}
 	}
 
-	return text
+	return text.String()
 }
 
 // indent formats text that the operator copies.

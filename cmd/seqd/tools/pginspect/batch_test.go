@@ -39,7 +39,7 @@ func TestExtremePools(t *testing.T) {
 		{lowest, 0, -1, highest, lowest},
 	} {
 		s := &Sequence{Increment: c.increment, Min: lowest, Max: highest, Last: c.next}
-		found := check{Conflict: Conflict{Sequence: s, Column: &Column{Formula: &plain}, Furthest: c.furthest}}
+		found := check{Sequence: s, Column: &Column{Formula: &plain}, Furthest: c.furthest}
 		if found.searchStart() != c.from || found.PastFurthest() != c.past {
 			t.Errorf("%+v: from %d, past %d", c, found.searchStart(), found.PastFurthest())
 		}

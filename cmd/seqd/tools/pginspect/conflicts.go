@@ -104,7 +104,7 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 				(!column.Formula.Plain() && !column.Table.Unique(column.Number) && !db.SearchNonUnique) {
 				continue // A non-unique column can contain values that look like results of its default but are not.
 			}
-			c := &check{Conflict: Conflict{Sequence: s, Column: column}}
+			c := &check{Sequence: s, Column: column}
 			c.parts, c.unread = column.parts(unindexed)
 			checks = append(checks, c)
 		}

@@ -128,7 +128,7 @@ func partOf(e parser.Expr) *part {
 
 	case *parser.SQLValueFunction:
 		if sql, ok := pgsql.OneOf(e.Name, "current_date", "current_timestamp", "localtimestamp"); ok {
-			return &part{sql: sql, Formula: Formula{Length: -1}}
+			return &part{sql: sql, Length: -1}
 		}
 
 	case *parser.TypeCast:
@@ -162,7 +162,7 @@ func partOf(e parser.Expr) *part {
 }
 
 func constant(c *parser.Const) *part {
-	p := &part{text: c.Text, sql: pgsql.Literal(c.Text), Formula: Formula{Length: len([]rune(c.Text))}}
+	p := &part{text: c.Text, sql: pgsql.Literal(c.Text), Length: len([]rune(c.Text))}
 	switch c.Kind {
 	case parser.ConstInt:
 		n, err := strconv.ParseInt(c.Text, 10, 64)
@@ -228,8 +228,8 @@ func joined(left, right *part) *part {
 	}
 
 	return &part{
-		sql:     concatSQL(left.asText(), right.asText()),
-		Formula: Formula{Length: bothLengths(left.Length, right.Length)},
+		sql:    concatSQL(left.asText(), right.asText()),
+		Length: bothLengths(left.Length, right.Length),
 	}
 }
 
@@ -346,7 +346,7 @@ func called(f *parser.FuncCall) *part {
 }
 
 func text(s string) *part {
-	return &part{text: s, sql: pgsql.Literal(s), Formula: Formula{Length: len([]rune(s))}}
+	return &part{text: s, sql: pgsql.Literal(s), Length: len([]rune(s))}
 }
 
 // numberFormat matches the supported to_char formats: those with the FM modifier, which pad with zeros or not at
@@ -385,7 +385,7 @@ func timeCall(name string, args []*part) *part {
 		return nil
 	}
 
-	return &part{sql: pgsql.Name("pg_catalog", name) + "(" + pgsql.Join(sql, ", ") + ")", Formula: Formula{Length: -1}}
+	return &part{sql: pgsql.Name("pg_catalog", name) + "(" + pgsql.Join(sql, ", ") + ")", Length: -1}
 }
 
 // apply returns the number that the column stores for a sequence value. For a text column, that is the number

@@ -136,7 +136,7 @@ func (db *Database) ReadNewest(
 	var tasks []*task
 	var checks []*check
 	for _, q := range searches {
-		c := &check{Conflict: Conflict{Sequence: q.Sequence, Column: q.Column}}
+		c := &check{Sequence: q.Sequence, Column: q.Column}
 		c.parts, c.unread = q.Column.parts(unindexed)
 		q.Found = nil
 		checks = append(checks, c)

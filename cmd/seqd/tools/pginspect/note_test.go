@@ -6,7 +6,7 @@ import (
 )
 
 func TestSplitComment(t *testing.T) {
-	note := &Note{Block: Block{First: 1, Last: 9}, Key: `public."seqd feed: {"`, Previous: &Block{First: -5, Last: 0}}
+	note := &Note{First: 1, Last: 9, Key: `public."seqd feed: {"`, Previous: &Block{First: -5, Last: 0}}
 	const comment = "order numbers\n" +
 		`seqd feed: {"first":1,"last":9,"key":"public.\"seqd feed: \u007b\"","previous":{"first":-5,"last":0}}`
 

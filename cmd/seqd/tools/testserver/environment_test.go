@@ -11,7 +11,7 @@ import (
 )
 
 // temporary is the server to which the tests redirect.
-var temporary = target{address: address{port: "7", user: "me", password: "PW", database: "app"}, serviceFile: "file"}
+var temporary = target{port: "7", user: "me", password: "PW", database: "app", serviceFile: "file"}
 
 func environmentFor(s sources, to target) []string {
 	var inherited []string

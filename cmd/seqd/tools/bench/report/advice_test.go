@@ -215,8 +215,8 @@ func appendToStrings(v reflect.Value, text string) {
 			v.SetString(v.String() + text)
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			appendToStrings(v.Field(i), text)
+		for _, field := range v.Fields() {
+			appendToStrings(field, text)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {

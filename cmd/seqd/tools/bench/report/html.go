@@ -209,10 +209,11 @@ func (v *page) pageTable() pageTable {
 
 // command returns the shell command that repeats the run.
 func command(args []string) string {
-	line := "seqd bench"
+	var line strings.Builder
+	line.WriteString("seqd bench")
 	for _, a := range args {
-		line += " " + phrase.ShellArgument(a)
+		line.WriteString(" " + phrase.ShellArgument(a))
 	}
 
-	return line
+	return line.String()
 }

@@ -7,7 +7,8 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-func pointer[T any](v T) *T { return &v }
+//go:fix inline
+func pointer[T any](v T) *T { return new(v) }
 
 // syntheticRun returns a deterministic, realistic run. Throughput grows with CACHE and levels off, losses grow with
 // CACHE, one target fails partway through, and one is unreachable.
@@ -114,17 +115,17 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	}
 
 	if target != 2 {
-		s.ServerCPUSeconds = pointer(rate * each * 0.6e-6)
+		s.ServerCPUSeconds = new(rate * each * 0.6e-6)
 	}
 	if target == 0 {
-		s.LogRecords = pointer(int64(12))
-		s.LogSyncs = pointer(int64(9))
-		s.Lost.Kill = pointer(int64(rate / 4))
+		s.LogRecords = new(int64(12))
+		s.LogSyncs = new(int64(9))
+		s.Lost.Kill = new(int64(rate / 4))
 	}
 
 	left := max(at.Cache-int64(at.Every)%max(at.Cache, 2), 0) % max(at.Cache, 1)
-	s.Lost.SessionEnd = pointer(left * s.SessionEnds / 2)
-	s.Lost.Discard = pointer(left * s.Discards)
+	s.Lost.SessionEnd = new(left * s.SessionEnds / 2)
+	s.Lost.Discard = new(left * s.Discards)
 	s.OutOfOrder = int64(float64(s.Values) * min(float64(at.Clients-1)*float64(at.Cache-1)/4e4, 0.5))
 
 	if target == 2 && round == 3 && point == 8 {

@@ -157,10 +157,9 @@ func TestClearAnswerHasNoAlternatives(t *testing.T) {
 
 // TestFastestIgnoresDroppedSizes checks that a report does not quote an early, high estimate beside a lower limit.
 func TestFastestIgnoresDroppedSizes(t *testing.T) {
-	d := decision{Result: decide.Result{
+	d := decision{
 		Gains:    []decide.Interval{{Ratio: 1}, {Ratio: 1.3, High: 1.8}, {Ratio: 1.2, High: 1.24}},
-		TooSmall: []bool{false, true, false},
-	}}
+		TooSmall: []bool{false, true, false}}
 	if got := d.fastest(); got != 2 {
 		t.Errorf("got size %d, want 2", got)
 	}
