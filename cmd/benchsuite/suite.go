@@ -132,7 +132,7 @@ func (s *suite) omit(note string) {
 // record stores the results of one round for the table and for benchstat.
 func (s *suite) record(m samples, bench, server string, figures map[string]float64) {
 	var line strings.Builder
-	line.WriteString(fmt.Sprintf("Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-")))
+	fmt.Fprintf(&line, "Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-"))
 	if s.results == nil {
 		s.results = map[string]samples{}
 	}
@@ -140,7 +140,7 @@ func (s *suite) record(m samples, bench, server string, figures map[string]float
 	s.results[bench] = m
 	for _, unit := range sortedKeys(figures) {
 		m.add(server, unit, figures[unit])
-		line.WriteString(fmt.Sprintf(" %.6g %s", figures[unit], unit))
+		fmt.Fprintf(&line, " %.6g %s", figures[unit], unit)
 	}
 
 	s.lines = append(s.lines, line.String())

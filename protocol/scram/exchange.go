@@ -45,7 +45,8 @@ func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error
 	// Ignore the user name in the SCRAM message. As in PostgreSQL, the name in the startup packet is used.
 	server, err := scram.SHA256.NewServer(func(string) (scram.StoredCredentials, error) {
 		return scram.StoredCredentials{
-			Salt: string(v.Salt), Iters: v.Iterations,
+			Salt:      string(v.Salt),
+			Iters:     v.Iterations,
 			StoredKey: v.StoredKey,
 			ServerKey: v.ServerKey,
 		}, nil

@@ -145,8 +145,7 @@ func (s *Sequence) planTopUp() topUp {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	t := topUp{id: s.id, serial: k.serial,
-		Target: s.target()}
+	t := topUp{id: s.id, serial: k.serial, Target: s.target()}
 	if k.epoch >= s.Epoch() {
 		t.Have = k.left
 	}

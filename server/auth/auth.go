@@ -291,9 +291,11 @@ func (c *conversation) record(err error) {
 	}
 
 	c.cfg.Audit.Record(audit.Event{
-		Kind:    audit.LoginRefused,
-		Details: details,
-		Role:    c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host(),
+		Kind:     audit.LoginRefused,
+		Details:  details,
+		Role:     c.client.Startup.User,
+		Database: c.client.Startup.Database,
+		Address:  c.host(),
 	})
 }
 

@@ -147,8 +147,11 @@ func (s *Session) clearFirstCancel() bool {
 
 func (h routineHost) Prepare(raw *parser.RawStmt, vars spi.Variables) routine.Command {
 	return &nestedStatement{
-		s:    h.s,
-		text: raw.Text, stmt: raw.Stmt, variables: &vars, undescribed: true,
+		s:           h.s,
+		text:        raw.Text,
+		stmt:        raw.Stmt,
+		variables:   &vars,
+		undescribed: true,
 	}
 }
 

@@ -170,8 +170,10 @@ func (b *testbed) rejoinUntil(victim int, at joinStep) error {
 	}
 
 	b.rejoin = rejoin{
-		Leader: lead, Follower: victim, Third: nodes - lead - victim,
-		goal: uint64(goal),
+		Leader:   lead,
+		Follower: victim,
+		Third:    nodes - lead - victim,
+		goal:     uint64(goal),
 	}
 	b.note("%s rejoins; the leader is %s, at entry %d", seqdserver.NodeID(victim), seqdserver.NodeID(lead), goal)
 	if err := b.beginJoin(b.Cluster, b.rejoin.Roles); err != nil {

@@ -89,7 +89,7 @@ func (p *report) add(r *round) error {
 // String formats the finding with the operations that show it.
 func (f finding) String() string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("\nFINDING %s: %s\n%s\n", f.checker, f.kind, f.detail))
+	fmt.Fprintf(&text, "\nFINDING %s: %s\n%s\n", f.checker, f.kind, f.detail)
 	for _, o := range f.ops {
 		text.WriteString(o.String())
 	}

@@ -76,10 +76,10 @@ func (p *Package) control() []File {
 	}
 
 	var about strings.Builder
-	about.WriteString(fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: %s\nInstalled-Size: %d\nDepends: %s\nRecommends: %s\n"+
+	fmt.Fprintf(&about, "Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: %s\nInstalled-Size: %d\nDepends: %s\nRecommends: %s\n"+
 		"Section: %s\nPriority: optional\nDescription: %s\n",
 		p.Name, p.packageVersion(), p.Architecture, p.Maintainer, size,
-		strings.Join(p.Depends, ", "), strings.Join(p.Recommends, ", "), p.Section, p.Summary))
+		strings.Join(p.Depends, ", "), strings.Join(p.Recommends, ", "), p.Section, p.Summary)
 	for line := range strings.Lines(p.Description) {
 		about.WriteString(" " + strings.TrimSpace(line) + "\n")
 	}

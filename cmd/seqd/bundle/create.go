@@ -74,8 +74,8 @@ func Create(cfg *config.Cert, out io.Writer) error {
 	}
 
 	if b.rules != nil {
-		report.WriteString(fmt.Sprintf("They contain your authentication rules from %s. A machine that already has rules keeps those.\n",
-			clients.Path(certs.RulesFile)))
+		fmt.Fprintf(&report, "They contain your authentication rules from %s. A machine that already has rules keeps those.\n",
+			clients.Path(certs.RulesFile))
 	}
 
 	authority := "the existing CA"

@@ -104,7 +104,8 @@ func (s *Store) Survey(context.Context, time.Duration) (archive.Survey, error) {
 	defer s.mu.Unlock()
 
 	c := archive.Copy{
-		Server: s.target, Origin: s.origin,
+		Server:    s.target,
+		Origin:    s.origin,
 		Host:      s.target,
 		Tip:       s.tip(),
 		Age:       time.Since(s.written),

@@ -172,7 +172,8 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 
 	t := c.table
 	result := archive.Copy{
-		Server: server, Origin: t.origin,
+		Server:     server,
+		Origin:     t.origin,
 		Standby:    t.standby,
 		Unwritable: t.unwritable(),
 	}

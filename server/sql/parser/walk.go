@@ -17,8 +17,8 @@ func NodesIn[T any](x any) (list []T) {
 			}
 			walk(v.Elem())
 		case reflect.Struct:
-			for _, field := range v.Fields() {
-				walk(field)
+			for i := range v.NumField() { // Value.Fields takes ten times as long.
+				walk(v.Field(i))
 			}
 		case reflect.Slice:
 			for i := range v.Len() {

@@ -221,7 +221,6 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 	var seen, got uint32
 	ago := false
 	for _, t := range slices.Backward(list) {
-
 		p := noProblem
 		switch {
 		case t.kind == timeToken, t.kind == zoneToken && strings.Contains(t.text, ":"):

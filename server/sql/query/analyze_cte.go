@@ -206,7 +206,6 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 		}
 
 		for _, c := range slices.Backward(l.ctes) {
-
 			if c.name != n.Name {
 				continue
 			}

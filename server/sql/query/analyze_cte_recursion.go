@@ -194,8 +194,8 @@ func (s mentionSearch) parts(v reflect.Value) {
 			s.node(v.Interface())
 		}
 	case reflect.Struct:
-		for _, field := range v.Fields() {
-			s.parts(field)
+		for i := range v.NumField() { // Value.Fields takes ten times as long.
+			s.parts(v.Field(i))
 		}
 	case reflect.Slice:
 		for i := range v.Len() {

@@ -197,7 +197,9 @@ func (q *query) setTarget(a *analyzer, i int, e expr, t pgtypes.OID) error {
 	}
 
 	cell := &cellExpr{
-		t: q.targets[i].typ(), mod: q.targets[i].typmod(), at: q.targets[i].pos(),
+		t:    q.targets[i].typ(),
+		mod:  q.targets[i].typmod(),
+		at:   q.targets[i].pos(),
 		slot: a.newCell(),
 	}
 	conv, err := a.toCommon(cell, t, "UNION")

@@ -74,7 +74,10 @@ func (a *analyzer) variable(v spi.Variable, at parser.Pos) expr {
 	}
 
 	return &paramExpr{
-		t: typ, mod: v.Type.Typmod, at: at, dom: v.Type.Domain,
+		t:     typ,
+		mod:   v.Type.Typmod,
+		at:    at,
+		dom:   v.Type.Domain,
 		n:     v.Slot,
 		shape: shapeOf(v.Type.Fields),
 	}

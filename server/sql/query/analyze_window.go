@@ -329,9 +329,11 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	switch {
 	case found != nil:
 		return &callExpr{
-			info: typed(pgtypes.Bool, offset.pos()),
-			Fn:   found, Result: pgtypes.Bool, Args: found.Args,
-			impl: function.FindInRange(found),
+			info:   typed(pgtypes.Bool, offset.pos()),
+			Fn:     found,
+			Result: pgtypes.Bool,
+			Args:   found.Args,
+			impl:   function.FindInRange(found),
 		}, nil
 	case known:
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal+" and offset type %s",

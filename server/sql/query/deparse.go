@@ -143,8 +143,8 @@ func usesSQLSyntax(v reflect.Value) bool {
 		}
 		return usesSQLSyntax(v.Elem())
 	case reflect.Struct:
-		for _, field := range v.Fields() {
-			if usesSQLSyntax(field) {
+		for i := range v.NumField() { // Value.Fields takes ten times as long.
+			if usesSQLSyntax(v.Field(i)) {
 				return true
 			}
 		}

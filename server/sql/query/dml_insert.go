@@ -216,7 +216,8 @@ func (s *scope) insertSource(
 			values = make([]expr, len(values))
 			for i, e := range rows[0] {
 				values[i] = &columnExpr{
-					t: e.typ(), mod: e.typmod(),
+					t:    e.typ(),
+					mod:  e.typmod(),
 					slot: slot + i,
 					name: rel.columns[columns[i].at].Name,
 				}
@@ -248,7 +249,10 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 		}
 
 		c := &columnExpr{
-			t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at, dom: q.cols[i].Domain,
+			t:    q.cols[i].Type,
+			mod:  q.cols[i].Typmod,
+			at:   at,
+			dom:  q.cols[i].Domain,
 			slot: slot + i,
 			name: q.cols[i].Name,
 		}

@@ -85,7 +85,10 @@ func (s *scope) storePart(rel *heapRelation, column int, t *parser.AssignTarget,
 	}
 	c := rel.columns[column]
 	return &storeExpr{
-		t: c.Type, mod: c.Typmod, at: t.Pos, dom: s.a.arrayDomain(domainAt(rel, c.Attnum)),
+		t:    c.Type,
+		mod:  c.Typmod,
+		at:   t.Pos,
+		dom:  s.a.arrayDomain(domainAt(rel, c.Attnum)),
 		to:   to,
 		part: part,
 	}, nil

@@ -277,7 +277,10 @@ func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sou
 	row = &sourceRow{e, &cellExpr{info: typed(pgtypes.Record, x.Pos), slot: s.a.newCell()}}
 	for i, c := range e.(*sublinkExpr).q.targets[0].(*rowExpr).args {
 		list = append(list, updateSource{e: &fieldExpr{
-			t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c),
+			t:     c.typ(),
+			mod:   c.typmod(),
+			at:    x.Pos,
+			dom:   s.a.domainOf(c),
 			arg:   row.cell,
 			index: i,
 		}})

@@ -239,7 +239,9 @@ func (j *joinSource) probeConditions() []expr {
 	for i, k := range j.keys {
 		c := copyCall(j.origin[i].(*callExpr))
 		c.args[slices.Index(c.args, k.left)] = &probeExpr{
-			t: k.left.typ(), mod: k.left.typmod(), at: k.left.pos(),
+			t:    k.left.typ(),
+			mod:  k.left.typmod(),
+			at:   k.left.pos(),
 			arg:  k.left,
 			join: j,
 		}

@@ -192,13 +192,13 @@ func properties(e expr) string {
 func (c *windowCall) properties() string {
 	w := c.spec
 	var text strings.Builder
-	text.WriteString(fmt.Sprintln(c.fn.OID, c.filter != nil, len(w.partition), w.mode, w.exclude))
+	fmt.Fprintln(&text, c.fn.OID, c.filter != nil, len(w.partition), w.mode, w.exclude)
 	for _, k := range w.order {
-		text.WriteString(fmt.Sprintln(k.desc, k.nullsFirst))
+		fmt.Fprintln(&text, k.desc, k.nullsFirst)
 	}
 
 	for _, b := range []windowBound{w.start, w.end} {
-		text.WriteString(fmt.Sprintln(b.unbounded, b.following, b.offset != nil))
+		fmt.Fprintln(&text, b.unbounded, b.following, b.offset != nil)
 	}
 
 	return text.String()

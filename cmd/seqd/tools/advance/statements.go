@@ -255,7 +255,7 @@ func (r *Report) explainSkips() string {
 			}
 		}
 		if labels != nil {
-			text.WriteString(fmt.Sprintf(kind.advice, phrase.List(labels, ", ")))
+			fmt.Fprintf(&text, kind.advice, phrase.List(labels, ", "))
 		}
 	}
 

@@ -70,7 +70,8 @@ func Run(c *config.Run, errOut *logsink.Sink) int {
 	to := target{
 		user:     cmp.Or(c.Superuser, "postgres"),
 		password: rand.Text(),
-		database: cmp.Or(c.Database, dbname.Default)}
+		database: cmp.Or(c.Database, dbname.Default),
+	}
 
 	server, err := startServer(c.ServerFlags, to.password, requested, errOut.At(logsink.Ordinary))
 	if err != nil {
