@@ -8,7 +8,7 @@ func testFed(p testDatabase) {
 ALTER SEQUENCE t_id_seq MAXVALUE 20000;
 COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1,"max":2147483647}'`)
 	p.contains(p.doctor(2), "1 sequence, ", "block: public.t_id_seq has 20000 values left",
-		`public.t_id_seq: seqd feed has limited the sequence to a block of values, so only that block was checked; run "seqd return --shard" first`)
+		`public.t_id_seq: seqd feed has limited the sequence to a block of values, so only its remaining values were checked; the other checks need "seqd return --shard"`)
 	p.doctor(2, "--skip", "block")
 	p.doctor(2, "--fix", "--yes")
 	p.expect("SELECT is_called FROM t_id_seq", "false")
@@ -27,6 +27,22 @@ COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":1,"last":20000,"start":1,"m
 	}
 
 	p.contains(p.doctor(0), "2 sequences, no findings")
+}
+
+// testFedNearLimit has a new block near the limit of an integer key, and follows the finding's advice.
+func testFedNearLimit(p testDatabase) {
+	p.conn.Exec(`CREATE TABLE t (id serial PRIMARY KEY);
+ALTER SEQUENCE t_id_seq MINVALUE 2040000001 MAXVALUE 2040020000 START 2040000001 RESTART;
+COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":2040000001,"last":2040020000,"start":1,"min":1,"max":2147483647}'`)
+	p.contains(p.doctor(1), "warning   block:", "94% of all its values", `first widen the key with "seqd doctor --widen"`)
+	p.contains(p.doctor(1, "--prometheus"), "seqd_doctor_sequence_used_ratio{", `sequence="public.t_id_seq"} 0.94`)
+
+	if out, err := p.psql(p.doctor(0, "--widen", "t_id_seq")); err != nil {
+		p.Fatalf("%v\n%s", err, out)
+	}
+	if out := p.doctor(2); strings.Contains(out, "of all its values") {
+		p.Errorf("the key is still reported after it was widened:\n%s", out)
+	}
 }
 
 // testFedLookalikes has a sequence with bounds and a comment, but no block.

@@ -46,7 +46,7 @@ type gapSearch struct {
 func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearch) (valueGap, error) {
 	s := q.Sequence
 	var walks []*walk
-	checks := (&Database{Sequences: []*Sequence{s}, SearchNonUnique: db.SearchNonUnique}).planChecks(q.Unindexed)
+	checks := (&Database{Sequences: []*Sequence{s}}).planChecks(q.Unindexed)
 	for _, c := range checks {
 		for _, p := range c.parts {
 			walks = append(walks, &walk{check: c, part: p})
