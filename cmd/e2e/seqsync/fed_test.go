@@ -37,7 +37,7 @@ func TestFedSequence(t *testing.T) {
 			to := create(t, serial+other+c.target)
 			for _, flags := range [][]string{{"--dry-run"}, {"--check"}, nil} {
 				tooltest.WantLine(t, tooltest.Sync(from, to, 1, flags...),
-					"failed    public.t_id_seq", "on "+c.sides+";", "seqd return --shard")
+					"failed    public.t_id_seq", "on "+c.sides+";", "seqd return --shard", "every other database")
 			}
 
 			to.WantNext(map[string]int64{"other": 2})

@@ -280,6 +280,7 @@ func TestRemedyForMissingPosition(t *testing.T) {
 		"SET client_min_messages = warning;",
 		"CREATE SEQUENCE loaded;",
 		"CREATE SEQUENCE missed;",
+		"CREATE SEQUENCE timed WITH (values = time);",
 		"SELECT pg_catalog.setval('public.loaded', 500, true);",
 	} {
 		load.Exec(sql)
@@ -291,14 +292,17 @@ func TestRemedyForMissingPosition(t *testing.T) {
 
 	from := tooltest.InPostgres(t, schema+"; SELECT setval('loaded', 500), setval('missed', 700)")
 	to := tooltest.InPostgres(t, schema)
-	tooltest.WantLine(t, tooltest.Sync(ids, to, 2), "unchecked public.missed", "suspended on the source", "its hint")
+	tooltest.WantLine(t, tooltest.Sync(ids, to, 2, "--except", "timed"), "unchecked public.missed", "suspended on the source", "its hint")
 	tooltest.WantLine(t, tooltest.Sync(from, ids, 2), "unchecked public.missed", "suspended on the target", "its hint")
 	tooltest.Sync(ids, to, 0, "--only", "loaded")
 	tooltest.Sync(from, ids, 0, "--only", "loaded")
 
 	ids.Exec("SELECT seqd.advance('missed', 700); SELECT seqd.resume('missed', skip => 0)")
+	tooltest.WantLine(t, tooltest.Sync(from, ids, 2), "unchecked public.timed", "suspended on the target", "its hint")
+
+	ids.Exec("SELECT seqd.resume('timed', skip => 0)")
 	tooltest.Sync(from, ids, 0)
-	tooltest.Sync(ids, to, 0)
+	tooltest.Sync(ids, to, 0, "--except", "timed")
 	to.WantNext(map[string]int64{"loaded": 501, "missed": 701})
 }
 

@@ -143,10 +143,10 @@ func TestRestoreWithoutHold(t *testing.T) {
 	must.OK(t, os.WriteFile(checklist, nil, 0o600))
 	ids := restart()
 	other := tooltest.InPostgres(t, "CREATE SEQUENCE t_id_seq")
-	wantRejected(other, ids, "the target, ", "release 1.x", "seqd advance", "delete checklist.tsv")
-	wantRejected(ids, other, "the source, ", "release 1.x", "seqd advance", "delete checklist.tsv")
+	wantRejected(other, ids, "the target, ", "release 1.x", "seqd advance --resume", "delete checklist.tsv")
+	wantRejected(ids, other, "the source, ", "release 1.x", "seqd advance --resume", "delete checklist.tsv")
 
-	advance(ids, tooltest.InPostgres(t, storedIDs))
+	advance(ids, tooltest.InPostgres(t, storedIDs), "--resume")
 	must.OK(t, os.Remove(checklist))
 	tooltest.Sync(restart(), other, 0)
 	other.WantNext(map[string]int64{"t_id_seq": 5001})

@@ -18,11 +18,12 @@ func (db *database) readRestore(ctx context.Context) error {
 	}
 
 	// seqd.restored is on during a hold too. It comes second, because only seqd.on_hold makes a follower catch up.
+	// Without a hold, only the node that was restored knows it.
 	for _, state := range []struct{ setting, text string }{
 		{"seqd.on_hold", "is on hold after a restore or a recovery; " +
 			"finish that with seqd advance --resume (docs/backup-and-recovery.md#restore-procedure), and run the command again"},
 		{"seqd.restored", "was restored by release 1.x without a hold, so its positions may be only estimates; " +
-			"move them past the IDs in use with seqd advance, delete checklist.tsv from the node's data directory, and restart the node"},
+			"move them past the IDs in use with seqd advance --resume, delete checklist.tsv from the node's data directory, and restart the node"},
 	} {
 		var on bool
 		if err := db.conn.QueryRow(ctx, "SELECT current_setting($1)::bool", state.setting).Scan(&on); err != nil {
