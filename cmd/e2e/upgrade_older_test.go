@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
@@ -114,6 +115,18 @@ func (c *olderCluster) awaitFormat(format int) {
 	c.awaitStatus(fmt.Sprintf(`(?m)^format: +%d `, format))
 }
 
+// wantCrash runs a server until it exits, and checks its output. The harness would report such a crash as a bug.
+func (n *installation) wantCrash(binary, text string, flags ...string) {
+	ctx, cancel := context.WithTimeout(n.t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+
+	cmd := seqdserver.Cmd(ctx, append(flags, "--data-dir", n.dir, "--listen", n.addr, "--cluster-listen", n.peer)...)
+	cmd.Path = binary
+	if out, _ := cmd.CombinedOutput(); ctx.Err() != nil || !strings.Contains(string(out), text) {
+		n.t.Fatalf("the server has not exited with %q:\n%.2000s", text, out)
+	}
+}
+
 func TestUpgradeFromOlderRelease(t *testing.T) {
 	older := releaseForTest(t, olderRelease)
 	previous := seqdserver.ReleaseForTest(t, previousRelease)
@@ -162,7 +175,12 @@ func TestUpgradeWithDeadMember(t *testing.T) {
 			c.awaitFormat(formatNow)
 			c.roll(thisBuild)
 		},
-		"start the member": func(c *olderCluster, early, dead *installation) {
+		"start the member": func(c *olderCluster, _, dead *installation) {
+			dead.serve(thisBuild, c.join, "--non-voter")
+			c.awaitFormat(formatNow)
+			c.roll(thisBuild)
+		},
+		"go back first": func(c *olderCluster, early, dead *installation) {
 			must.OK(c.t, early.Stop())
 			early.serve(previous, c.join, "--non-voter") // The attempt has left the directory usable.
 			dead.serve(previous, c.join, "--non-voter")
@@ -172,6 +190,7 @@ func TestUpgradeWithDeadMember(t *testing.T) {
 		"stop all nodes": func(c *olderCluster, early, dead *installation) {
 			must.OK(c.t, early.Stop())
 			c.upgradeAtOnce(c.voters...)
+			dead.wantCrash(older, "format version", c.join, "--non-voter")
 			for _, n := range []*installation{early, dead} {
 				n.serve(thisBuild, c.join, "--non-voter")
 				c.next = n.nextFrom(c.next)
@@ -193,7 +212,7 @@ func TestUpgradeWithDeadMember(t *testing.T) {
 			early.launch(thisBuild, c.join, "--non-voter")
 
 			const want = "the cluster has not switched to data format 14, which this release needs; " +
-				"remove the members that are down, or stop all nodes, upgrade them and start them"
+				"upgrade and start the members that are down, or remove them, or stop all nodes, upgrade them and start them"
 			awaitHealth(t, early.peer, 2, want)
 			early.wantRefusal(want)
 			c.next = c.voters[0].nextFrom(c.next)
@@ -204,6 +223,29 @@ func TestUpgradeWithDeadMember(t *testing.T) {
 			sqltest.Run(t, "postgres://postgres@"+early.addr+"/postgres?sslmode=disable", "CREATE SEQUENCE other")
 		})
 	}
+}
+
+// TestStandaloneServerOfOlderRelease checks that the server switches at its first start. Release 1.1.0 must then reject
+// the directory, and leave it usable.
+func TestStandaloneServerOfOlderRelease(t *testing.T) {
+	older := releaseForTest(t, olderRelease)
+
+	n := newInstallation(t)
+	n.serve(older)
+	sqltest.Run(t, n.DSN(), "CREATE SEQUENCE s")
+	next := n.nextFrom(1)
+	must.OK(t, n.Stop())
+	n.serve(thisBuild)
+	next = n.nextFrom(next)
+	must.OK(t, n.Stop())
+
+	n.launch(older, "--existing-cluster")
+	if err := n.AwaitReady(); err == nil || !strings.Contains(err.Error(), "The data is intact") {
+		t.Fatalf("release 1.1.0 starts with %v, want an error about the format", err)
+	}
+
+	n.serve(thisBuild)
+	n.nextFrom(next)
 }
 
 // TestBackupOfOlderRelease restores a backup of 1.1.0, which only the program of that release can take.

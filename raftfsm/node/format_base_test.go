@@ -221,7 +221,7 @@ func TestFollowerWaitsForBaseFormat(t *testing.T) {
 		time.Sleep(5 * time.Second)
 
 		n := m.node.Load()
-		if h := n.Health(); n.Available() || !n.Stranded() || !strings.Contains(h.Detail, "remove the members that are down") {
+		if h := n.Health(); n.Available() || !n.Stranded() || !strings.Contains(h.Detail, "members that are down, or remove them") {
 			t.Errorf("the follower reports %+v", h)
 		}
 
