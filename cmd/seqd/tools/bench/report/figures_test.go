@@ -149,7 +149,7 @@ func TestAnyShape(t *testing.T) {
 		{"largest numbers", func(r *result.Run) {
 			for i := range r.Samples {
 				r.Samples[i].Values = math.MaxInt64
-				r.Samples[i].Lost.SessionEnd = pointer(int64(math.MaxInt64))
+				r.Samples[i].Lost.SessionEnd = new(int64(math.MaxInt64))
 			}
 			for i := range r.Points {
 				r.Points[i].Cache = math.MaxInt64 - int64(i)

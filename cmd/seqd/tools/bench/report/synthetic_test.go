@@ -7,9 +7,6 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-//go:fix inline
-func pointer[T any](v T) *T { return new(v) }
-
 // syntheticRun returns a deterministic, realistic run. Throughput grows with CACHE and levels off, losses grow with
 // CACHE, one target fails partway through, and one is unreachable.
 func syntheticRun() *result.Run { return syntheticRounds(5) }
