@@ -34,7 +34,7 @@ func testFedNearLimit(p testDatabase) {
 	p.conn.Exec(`CREATE TABLE t (id serial PRIMARY KEY);
 ALTER SEQUENCE t_id_seq MINVALUE 2040000001 MAXVALUE 2040020000 START 2040000001 RESTART;
 COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":2040000001,"last":2040020000,"start":1,"min":1,"max":2147483647}'`)
-	p.contains(p.doctor(1), "warning   block:", "94% of all its values", `first widen the key with "seqd doctor --widen"`)
+	p.contains(p.doctor(1), "warning   block:", "94% of all its values", `widen the key with "seqd doctor --widen"`)
 	p.contains(p.doctor(1, "--prometheus"), "seqd_doctor_sequence_used_ratio{", `sequence="public.t_id_seq"} 0.94`)
 
 	if out, err := p.psql(p.doctor(0, "--widen", "t_id_seq")); err != nil {
@@ -42,6 +42,17 @@ COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":2040000001,"last":204002000
 	}
 	if out := p.doctor(2); strings.Contains(out, "of all its values") {
 		p.Errorf("the key is still reported after it was widened:\n%s", out)
+	}
+}
+
+// testFedPastRetiredColumn has a block beyond the limit of an integer column that no longer receives values.
+func testFedPastRetiredColumn(p testDatabase) {
+	p.conn.Exec(`CREATE TABLE t (id bigserial PRIMARY KEY); CREATE TABLE old (id integer PRIMARY KEY DEFAULT nextval('t_id_seq'));
+INSERT INTO old DEFAULT VALUES;
+ALTER SEQUENCE t_id_seq MINVALUE 3000000001 MAXVALUE 3001000000 START 3000000001 RESTART; INSERT INTO t DEFAULT VALUES;
+COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":3000000001,"last":3001000000,"start":1,"min":1,"max":9223372036854775807}'`)
+	if out := p.doctor(2); strings.Contains(out, "of all its values") {
+		p.Errorf("the retired column counts as the sequence's limit:\n%s", out)
 	}
 }
 
